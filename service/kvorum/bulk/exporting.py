@@ -4,11 +4,11 @@ import os
 import stat
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass, field
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
 
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from kvorum.bulk.formats.entries import INCOMPLETE, Skipped
@@ -47,8 +47,7 @@ def list_prefix(client: Client, prefix: str, revision: int, timeout_s: float) ->
     )
 
 
-@dataclass
-class FileExport:
+class FileExport(Struct):
     """One export. It counts the keys that it writes and skips."""
 
     reporter: Reporter

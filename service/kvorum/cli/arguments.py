@@ -8,7 +8,7 @@ from argparse import (
     RawDescriptionHelpFormatter,
     _SubParsersAction,
 )
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from importlib import import_module
 from typing import Any, cast
 
@@ -99,20 +99,19 @@ examples:
   kvorum version
 """
 
-_PARSER_MODULES = (
-    "keys",
-    "leases",
-    "cluster",
-    "backups",
-    "changes",
-    "retention",
-    "quotas",
-    "auth",
-    "mirror",
-    "rollouts",
-    "node",
-)
-"""The modules of :mod:`kvorum.cli.parsers`. Those whose commands scripts run most are first."""
+_PARSER_MODULES = {
+    "Keys": ("keys", "quotas"),
+    "History": ("changes", "retention"),
+    "Leases and locks": ("leases",),
+    "Import and export": ("changes", "mirror"),
+    "Authentication": ("auth",),
+    "Cluster": ("cluster",),
+    "Backup and recovery": ("backups",),
+    "Running nodes": ("node", "auth"),
+    "Other": (),
+    "For charts and diagnosis": ("rollouts", "node"),
+}
+"""The modules of :mod:`kvorum.cli.parsers` that declare each topic's commands."""
 
 RUN_VERSION = ".main:run_version"
 _SIGNING_IN = frozenset(("login", "logout"))
@@ -153,9 +152,9 @@ class _TopicFormatter(RawDescriptionHelpFormatter):
         return "\n".join([*lines, "  * not available in the client-only package, kvorum-client\n"])
 
 
-def _declarations() -> Iterator[Commands]:
-    """Import the modules that declare the commands, one at a time."""
-    for name in _PARSER_MODULES:
+def _declarations(topics: Iterable[str]) -> Iterator[Commands]:
+    """Import the modules that declare the commands of these topics, one at a time."""
+    for name in dict.fromkeys(name for topic in topics for name in _PARSER_MODULES[topic]):
         yield import_module(f"kvorum.cli.parsers.{name}").COMMANDS
     yield COMMANDS
 
@@ -163,7 +162,7 @@ def _declarations() -> Iterator[Commands]:
 def make_parser(kind: type[CommandParser] = CommandParser) -> ArgumentParser:
     """Build the parser for the whole command line."""
     parser, subparsers = _top_level_parser(kind)
-    for commands in _declarations():
+    for commands in _declarations(TOPICS):
         commands.build_each(subparsers, commands.entries)
     return parser
 
@@ -174,7 +173,7 @@ def _parser_for(words: Sequence[str]) -> ArgumentParser:
     Building all commands takes longer than a request.
     """
     kind, name = parser_class(words), command_of(words)
-    for commands in _declarations():
+    for commands in _declarations(topic for topic, names in TOPICS.items() if name in names):
         if name in commands.entries:
             parser, subparsers = _top_level_parser(kind)
             commands.build_each(subparsers, [name])

@@ -4,7 +4,6 @@ The methods of the client state each recipe's guarantee. This module builds thei
 their state, so that the sync and async clients share it.
 """
 
-import logging
 import math
 import os
 import re
@@ -21,7 +20,8 @@ from uuid import uuid4
 from msgspec import Struct
 from msgspec.structs import replace
 
-from kvorum.client.coordination.leasing import RESPONSE_S, lease_clock
+from kvorum.client.coordination.clock import lease_clock
+from kvorum.client.coordination.leasing import RESPONSE_S
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -38,6 +38,7 @@ from kvorum.client.errors import (
     TypeMismatch,
     UnexpectedAnswer,
 )
+from kvorum.client.log import log
 from kvorum.client.model import MISSING, Duration, KeyValue
 from kvorum.client.request import Call, json_text, to_seconds, to_text
 from kvorum.client.unknown_fields import Floats, with_unchanged_parts
@@ -45,8 +46,6 @@ from kvorum.client.values import decode, difference
 from kvorum.client.wire import calls
 from kvorum.client.wire.outage_log import OutageLog
 from kvorum.schemas.lock_keys import once_key
-
-_log = logging.getLogger("kvorum.client")
 
 current_worker: ContextVar[object] = ContextVar("current_worker", default=None)
 """The background work of a recipe from which the running code was called, if any."""
@@ -84,7 +83,7 @@ class Retries:
 
     def delay_s(self, error: Exception) -> float:
         if not isinstance(error, ClientError):
-            _log.error("%s. Retrying", self._what, exc_info=error)
+            log.error("%s. Retrying", self._what, exc_info=error)
         else:
             self._outage_log.failed(self._what, error)
         self._failures += 1
@@ -279,7 +278,7 @@ class Once:
                 f"as {ticks[-1]!r}: keep their type, or use another name"
             )
         if len(ticks) >= TICKS_KEPT and _order(tick) < _order(ticks[0]):
-            _log.warning(
+            log.warning(
                 "skipped the tick %r of %r: it is below the last %d", tick, self._name, TICKS_KEPT
             )
             raise AlreadyDecided(False)

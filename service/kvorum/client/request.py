@@ -4,7 +4,6 @@ A :class:`Call` describes one operation: the request to send and how to parse th
 here performs I/O.
 """
 
-import json
 import math
 import os
 import re
@@ -21,13 +20,16 @@ from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.fork_locks import decoder_lock
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.model import JSON_TYPE, Duration, KeyValue, Leased
-from kvorum.client.values import to_builtins
+from kvorum.client.values import dumps
 
 # --- Calls and responses ---------------------------------------------------------------------
 
 
 _REQUEST_ID = re.compile(r"[!#-\[\]-~]{1,128}")  # Excludes " and \, which need quoting.
 _PLAIN_KEY = re.compile(r"[\w/-][\w./-]*", re.ASCII)
+
+HEARTBEAT_S = 15
+"""The default time between the heartbeats of a stream."""
 
 type Query = tuple[tuple[str, str], ...]
 
@@ -209,9 +211,6 @@ RAW_TYPE = "application/octet-stream"
 
 _BYTES = (bytes, bytearray, memoryview)
 encode = msgspec.json.Encoder().encode
-_dumps = json.JSONEncoder(
-    ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=to_builtins
-).encode
 _check = msgspec.json.Decoder(Raw).decode
 
 
@@ -269,7 +268,7 @@ def json_text(value: object, advice: str = "only JSON values are allowed here") 
     if isinstance(value, Raw):
         return bytes(value)
     try:
-        return encode(value) if type(value) is str else _dumps(value).encode()  # The same text.
+        return encode(value) if type(value) is str else dumps(value).encode()  # The same text.
     except (TypeError, ValueError, RecursionError) as error:
         raise_interruption(error)
         raise InvalidRequest(f"the value cannot be encoded as JSON: {error}; {advice}") from error

@@ -12,7 +12,6 @@ takes the keys under validation from there, and reads any others from the cluste
 - Under ``import --type``, a source without a client reads from the cluster of that command.
 """
 
-import logging
 import threading
 from contextlib import nullcontext
 from typing import Any, NamedTuple
@@ -21,12 +20,12 @@ from pydantic_settings import BaseSettings, InitSettingsSource
 
 from kvorum.client import Client
 from kvorum.client.errors import ClientError, Unavailable
+from kvorum.client.log import log
 from kvorum.client.model import KeyValue
 from kvorum.client.recipes import is_outage
 from kvorum.client.request import to_text
 from kvorum.client.typed_settings.fields import Fields, RangeReader, Validation, current_validation
 
-_log = logging.getLogger("kvorum.client")
 _configuring = threading.RLock()
 
 
@@ -90,7 +89,7 @@ class _Source(NamedTuple):
     def read_arguments(self) -> dict[str, Any]:
         values, conflicts = Fields(self.prefix, self._read(self.client)).for_source(self.kind)
         for conflict in conflicts:
-            _log.warning("below %r, %s", self.prefix, conflict.text)
+            log.warning("below %r, %s", self.prefix, conflict.text)
         return values
 
     def is_undecided(self, validation: Validation) -> bool:

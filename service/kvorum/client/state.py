@@ -1,6 +1,5 @@
 """The configuration of a client, and the parts of its executor that perform no I/O."""
 
-import logging
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -8,9 +7,10 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, NamedTuple
 from weakref import WeakKeyDictionary
 
-from kvorum.client.coordination.leasing import RecentOutage, lease_clock
+from kvorum.client.coordination.clock import RecentOutage, lease_clock
 from kvorum.client.errors import ClientClosed, InvalidRequest
 from kvorum.client.fork_locks import import_lock
+from kvorum.client.log import log
 from kvorum.client.model import Duration
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.wire.cluster_tag import KnownCluster, SourceCluster
@@ -42,7 +42,6 @@ if TYPE_CHECKING:
     from kvorum.client.wire.tls import FileContext
 
 
-_log = logging.getLogger("kvorum.client")
 _RECOVERED = "the cluster is available again"
 
 
@@ -67,6 +66,10 @@ def tls_context(
     with import_lock:
         from kvorum.client.wire.tls import FileContext  # noqa: PLC0415  # slow import
     return FileContext(ca_file, cert_file, key_file)
+
+
+def _log_warning(text: str) -> None:
+    log.warning("%s", text)
 
 
 class Config(NamedTuple):
@@ -133,7 +136,7 @@ class ClientState:
         cluster = KnownCluster(self._config.cluster_uid)
         self.router = Router(self._config.targets, jitter=random_share, cluster=cluster)
         self.outage = RecentOutage()
-        self.address_book = AddressBook(_log)
+        self.address_book = AddressBook(_log_warning)
 
     def check_open(self) -> None:
         """Raise ``ClientClosed`` if the client has been closed."""
@@ -174,5 +177,5 @@ class ClientState:
             return last_warning
         if reply.reason != last_warning and self.router.was_reached:
             operation = step.call.operation
-            _log.warning("%s at %s: %s. Retrying", operation, step.endpoint, reply.reason)
+            log.warning("%s at %s: %s. Retrying", operation, step.endpoint, reply.reason)
         return reply.reason

@@ -45,6 +45,11 @@ def to_builtins(value: object) -> object:
     return dumped
 
 
+dumps = json.JSONEncoder(
+    ensure_ascii=False, allow_nan=False, separators=(",", ":"), default=to_builtins
+).encode
+
+
 def _dump_other(value: Any) -> object:
     """Convert a path or a pydantic model, which msgspec does not support."""
     if isinstance(value, PurePath):

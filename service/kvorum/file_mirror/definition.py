@@ -6,7 +6,7 @@ from hashlib import blake2b
 from pathlib import Path
 from typing import NamedTuple
 
-from kvorum.bulk.formats.source import named_format
+from kvorum.bulk.formats.names import named_format
 from kvorum.client.typed_settings.fields import Fields
 from kvorum.file_mirror.rendering import FORMATS, Renderer
 from kvorum.file_mirror.target import Target

@@ -34,7 +34,6 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 from itertools import zip_longest
-from logging import Logger
 from math import inf
 from time import monotonic
 from typing import Any, NamedTuple, Protocol
@@ -112,8 +111,8 @@ class AddressBook:
     Names must come from a bounded set, such as the configured endpoints.
     """
 
-    def __init__(self, log: Logger) -> None:
-        self._log = log
+    def __init__(self, warn: Callable[[str], None]) -> None:
+        self._warn = warn
         self._results: dict[Name, _Result] = {}
         self._reported: set[str] = set()  # Hosts whose failure was logged, but not yet its end.
 
@@ -133,12 +132,12 @@ class AddressBook:
     def report_failure(self, host: str, reason: str) -> None:
         if host not in self._reported:
             self._reported.add(host)
-            self._log.warning("%s. Trying its last known address", LookupFailed(host, reason))
+            self._warn(f"{LookupFailed(host, reason)}. Trying its last known address")
 
     def report_success(self, host: str) -> None:
         if host in self._reported:
             self._reported.discard(host)
-            self._log.warning("DNS resolves %s again", host)
+            self._warn(f"DNS resolves {host} again")
 
 
 # --- Lookups ---------------------------------------------------------------------------------

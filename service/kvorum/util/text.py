@@ -145,12 +145,12 @@ def takes_escapes(stream: TextIO) -> bool:
 
 MESSAGE_BYTES_MAX = 256
 
-_UNPRINTABLE = re.compile(r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff]")
+_UNPRINTABLE = r"[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f\ud800-\udfff]"
 
 
 def check_message(text: str) -> str:
     """Return ``text`` if it is a valid message. Otherwise raise ``ValueError`` with the reason."""
-    if found := _UNPRINTABLE.search(text):
+    if not text.isprintable() and (found := re.search(_UNPRINTABLE, text)):
         raise ValueError(
             f"the message must be UTF-8 text without control characters, but contains {found[0]!a}"
         )

@@ -17,7 +17,7 @@ import pytest
 from msgspec import Struct
 
 from kvorum.client import Client, DeadlineExceeded, Unavailable
-from kvorum.client.coordination import leasing
+from kvorum.client.coordination import clock as client_clock
 from kvorum.client.mirrors import mirror_state
 from kvorum.client.mirrors.mirror_cache import SourceCluster
 from tests.support.client.fake_cluster import until
@@ -67,7 +67,7 @@ def test_a_mirror_whose_callback_blocks_becomes_stale(
     with other.mirror(name, on_change=lambda _: (is_blocked.set(), may_return.wait())) as mirror:
         other.put(f"{name}/mode", 1)
         assert is_blocked.wait(30)
-        monkeypatch.setattr(mirror_state, "lease_clock", lambda: leasing.lease_clock() + 13)
+        monkeypatch.setattr(mirror_state, "lease_clock", lambda: client_clock.lease_clock() + 13)
         assert mirror.is_stale
         with pytest.raises(DeadlineExceeded):
             mirror.catch_up(timeout_s=0.01)

@@ -22,7 +22,7 @@ from kvorum.client import (
     Unavailable,
 )
 from kvorum.client.aio import recipes as async_recipes
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.sync import recipes as sync_recipes
 from tests.support.client.scripted import call, client_of, entered, problem_response
 from tests.support.wait import eventually, soon

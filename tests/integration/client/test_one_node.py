@@ -9,7 +9,8 @@ from uuid import uuid4
 import pytest
 
 from kvorum.client import AsyncClient, Client
-from kvorum.client.coordination.leasing import CallStep, ClaimPlan, lease_clock
+from kvorum.client.coordination.clock import lease_clock
+from kvorum.client.coordination.leasing import CallStep, ClaimPlan
 from kvorum.client.errors import (
     Compacted,
     Conflict,

@@ -34,7 +34,7 @@ from typing import Any
 
 import pytest
 
-from kvorum.client.coordination import leasing
+from kvorum.client.coordination import clock as client_clock
 from kvorum.util import dns
 
 _LIMIT_S = 120.0
@@ -290,7 +290,7 @@ def _patch_clocks(clock: VirtualClock, patch: pytest.MonkeyPatch) -> None:
     patch.setattr(time, "monotonic", clock.now)
     patch.setattr(threading, "_time", clock.now)
     patch.setattr(queue, "time", clock.now)
-    patch.setattr(leasing, "_CLOCK", clock.now)
+    patch.setattr(client_clock, "_CLOCK", clock.now)
     for name, module in tuple(sys.modules.items()):
         if name.startswith("kvorum.") and "monotonic" in vars(module):
             patch.setitem(vars(module), "monotonic", clock.now)

@@ -19,7 +19,8 @@ from hypothesis import strategies as st
 from kvorum.bulk.formats import source
 from kvorum.bulk.formats.entries import Entry, InvalidEntry
 from kvorum.bulk.formats.json_files import Content, content_of
-from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions, format_of
+from kvorum.bulk.formats.names import format_of
+from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.formats.writers import lines_of
 from kvorum.client.model import KeyValue
 from kvorum.schemas.lock_keys import LOCK_PREFIXES

@@ -8,6 +8,7 @@ from collections.abc import Callable
 
 import pytest
 
+from kvorum.cli import arguments
 from kvorum.cli.main import main
 from kvorum.cli.suggestions import _OTHER_NAMES
 from tests.support.net.dead_endpoint import dead_endpoint
@@ -211,3 +212,10 @@ def test_every_suggested_command_exists(exits: Exits) -> None:
         for command in ",".join(commands).replace(" or ", ",").split(","):
             words, _, option = command.partition("--")
             assert f"--{option}" in exits(f"{group} {words} --help", 0)
+
+
+@pytest.mark.parametrize("topic", arguments.TOPICS)
+def test_a_topic_names_the_modules_of_its_commands(topic: str) -> None:
+    """A command that is not found there still works, but builds the parsers of all commands."""
+    declared = {name for each in arguments._declarations([topic]) for name in each.entries}
+    assert declared >= set(arguments.TOPICS[topic])

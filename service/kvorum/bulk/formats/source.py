@@ -9,7 +9,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from io import BufferedIOBase, BufferedReader, BytesIO, StringIO, TextIOWrapper
 from itertools import chain
-from pathlib import Path, PurePath
+from pathlib import Path
 from typing import TextIO
 
 import msgspec
@@ -28,6 +28,7 @@ from kvorum.bulk.formats.entries import (
 from kvorum.bulk.formats.env_files import read_env
 from kvorum.bulk.formats.ini_files import read_ini
 from kvorum.bulk.formats.json_files import Content, content_of, read_document, read_lines
+from kvorum.bulk.formats.names import JSON_FORMATS, format_of, named_format
 from kvorum.bulk.formats.settings_files import read_properties, read_toml
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.formats.yaml_files import read_yaml
@@ -51,19 +52,6 @@ KEY_CHARS_MAX = 65_535
 PREFIXED_KEYS_MAX = 1000
 """If this many keys at the start of a file have --prefix already, the option is a mistake."""
 
-_FORMATS = {
-    ".json": "json",
-    ".jsonc": "json",
-    ".jsonl": "jsonl",
-    ".ndjson": "jsonl",
-    ".env": "env",
-    ".yaml": "yaml",
-    ".yml": "yaml",
-    ".toml": "toml",
-    ".ini": "ini",
-    ".properties": "properties",
-}
-_JSON_FORMATS = frozenset({"json", "jsonl"})
 _DESCRIPTORS = ("/dev/stdin", "/dev/fd/", "/proc/self/fd/")
 _EXPORTED = re.compile(r'\{"key":".*","value')
 """The start of JSON Lines, which a stored export can have under any name."""
@@ -76,26 +64,6 @@ _SPLIT_IT = "Split it, or use JSON Lines, which has no limit"
 _NOT_TEXT = "it is not text in UTF-8 or UTF-16. Unpack it if it is compressed, or save it as UTF-8"
 
 type Entries = Iterator[Entry | InvalidEntry]
-
-
-def named_format(name: str) -> str | None:
-    """Return the format that a file name implies, if any."""
-    path = PurePath(name.lower())
-    is_env = path.name == ".env" or path.name.startswith(".env.")
-    return _FORMATS.get(path.suffix, "env" if is_env else None)
-
-
-def format_of(name: str, chosen: str | None = None) -> str:
-    """Return a file's format. Raise ``InvalidOption`` if its name contradicts the chosen one."""
-    named = named_format(name)
-    if chosen and named and chosen != named and not {chosen, named} <= _JSON_FORMATS:
-        raise InvalidOption(
-            printable(
-                f"--format {chosen} contradicts the name {name}, which means {named}. Omit "
-                "--format, or rename the file"
-            )
-        )
-    return chosen or named or "jsonl"
 
 
 class DoubledPrefix(ToolError):
@@ -274,9 +242,9 @@ class Source:
 
     def _read(self, text: TextIO, start: str) -> Iterable[Entry | InvalidEntry]:
         is_array = _ARRAY.match(start) is not None
-        if self._is_guessed and self.form not in _JSON_FORMATS and _EXPORTED.match(start):
+        if self._is_guessed and self.form not in JSON_FORMATS and _EXPORTED.match(start):
             self.form = "jsonl"
-        if self.form not in _JSON_FORMATS:
+        if self.form not in JSON_FORMATS:
             self.is_document = self.is_settings = True
             return self._read_settings(self._read_whole(text, SETTINGS_BYTES_MAX))
         is_known = not self._is_guessed or self.is_stream or named_format(self.name)

@@ -19,7 +19,7 @@ from referencing.exceptions import Unresolvable
 from referencing.jsonschema import specification_with
 
 from kvorum.bulk.formats.entries import Unreadable
-from kvorum.bulk.formats.source import named_format
+from kvorum.bulk.formats.names import named_format
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.saved_text import decoded, read_at_most
 from kvorum.util.text import printable

@@ -28,7 +28,8 @@ from kvorum.backup.source import (
     open_target,
 )
 from kvorum.cli.output import Result, columns, counted, json_block
-from kvorum.cli.parsers.backups import BackupSelection, StatusArguments
+from kvorum.cli.parsers.backup_selection import BackupSelection
+from kvorum.cli.parsers.backups import StatusArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit

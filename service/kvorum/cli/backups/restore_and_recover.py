@@ -13,7 +13,8 @@ from kvorum.backup.archive import Users
 from kvorum.cli.backups.point_in_time import Loaded, load, load_single
 from kvorum.cli.node_setup import node_settings
 from kvorum.cli.output import Result, counted, printable
-from kvorum.cli.parsers.backups import BUMP, BackupSelection, RecoverArguments, RestoreArguments
+from kvorum.cli.parsers.backup_selection import BackupSelection
+from kvorum.cli.parsers.backups import BUMP, RecoverArguments, RestoreArguments
 from kvorum.cli.progress import ConsoleReporter, progress
 from kvorum.cli.session import reports_errors
 from kvorum.cli.stdio import Console, Exit

@@ -16,7 +16,7 @@ from kvorum.bulk.exporting import (
     marking_failure,
     write_file,
 )
-from kvorum.bulk.formats.source import format_of
+from kvorum.bulk.formats.names import format_of
 from kvorum.bulk.recovery.lost_writes import Selection, cluster_side, select, source_side
 from kvorum.bulk.recovery.merging import Merge, exact_key
 from kvorum.bulk.selection import Scope
@@ -24,7 +24,7 @@ from kvorum.cli.changes.previews import change_counts, change_fields, change_lin
 from kvorum.cli.errors import as_failure
 from kvorum.cli.keys.starred_prefixes import check_starred, reject_starred
 from kvorum.cli.output import counted, json_block, printable
-from kvorum.cli.parsers.backups import BackupSelection
+from kvorum.cli.parsers.backup_selection import BackupSelection
 from kvorum.cli.parsers.changes import EXPORT_FORMATS, Everything, ExportArguments, has_etcd_options
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import connect, options_of, reports_errors

@@ -30,7 +30,7 @@ from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
 from kvorum.cli.keys.verdicts import check_verdicts
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block_with_list, printable
-from kvorum.cli.parsers.backups import BackupSelection
+from kvorum.cli.parsers.backup_selection import BackupSelection
 from kvorum.cli.parsers.changes import RollbackArguments
 from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_client

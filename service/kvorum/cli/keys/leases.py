@@ -35,11 +35,11 @@ from kvorum.cli.parsers.leases import (
 from kvorum.cli.session import send, with_client
 from kvorum.cli.signals import InterruptibleEvent
 from kvorum.cli.stdio import Console, Exit
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.coordination.leasing import (
     EntryRemoved,
     Keeper,
     is_transient,
-    lease_clock,
     process_name,
     semaphore_queue,
 )

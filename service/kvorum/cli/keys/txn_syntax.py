@@ -13,6 +13,7 @@ from argparse import ArgumentTypeError
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from io import StringIO
+from os import PathLike
 from pathlib import Path
 from typing import Any
 
@@ -183,9 +184,9 @@ def _resolve_values(statements: Sequence[Fields], encode: Encode) -> None:
     bytes_left = TXN_BYTES_MAX
     for fields in statements:
         given = fields["value"]
-        if isinstance(given, Path):
+        if isinstance(given, PathLike):  # `Path` would be imported for every transaction.
             del fields["value"]
-            fields["valueBase64"] = raw = read_file(given, TXN_BYTES_MAX)
+            fields["valueBase64"] = raw = read_file(Path(given), TXN_BYTES_MAX)
             bytes_left -= len(raw)
             if not raw.strip():
                 raise TxnSyntaxError(f'{printable(str(given))} is blank; for no text, write ""')

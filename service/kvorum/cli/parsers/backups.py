@@ -2,12 +2,7 @@
 
 import re
 from argparse import ArgumentTypeError
-from collections.abc import Sequence
 from pathlib import Path
-from typing import Self
-
-from msgspec import Struct
-from msgspec.structs import replace
 
 from kvorum.backup.location import PREFIX, S3Location, is_s3, parse_location
 from kvorum.cli.declarations import (
@@ -185,32 +180,6 @@ class UntilArguments(CommandArguments):
 
 class PointArguments(UntilArguments, BackupArguments):
     """The options of a command that can read a point of a continuous backup."""
-
-
-class BackupSelection(Struct, frozen=True, kw_only=True):
-    """The backup to load. Without a revision or a time, it is the newest state."""
-
-    source: Path | S3Location
-    chain: str
-    identity_files: Sequence[Path]
-    checks_hash: bool
-    revision: int | None = None
-    time_ms: int | None = None
-    uses_to: bool = False  # The point is from `rollback --to`, which errors must then name.
-
-    @classmethod
-    def of(cls, source: Path | S3Location, arguments: BackupArguments) -> Self:
-        return cls(
-            source=source,
-            chain=arguments.chain or "",
-            identity_files=arguments.identity,
-            checks_hash=not arguments.skip_hash_check,
-        )
-
-    @classmethod
-    def at_point(cls, source: Path | S3Location, arguments: PointArguments) -> Self:
-        newest = cls.of(source, arguments)
-        return replace(newest, revision=arguments.until_revision, time_ms=arguments.until)
 
 
 _snapshot = COMMANDS.group("snapshot", "save, verify and restore backups", SNAPSHOT)

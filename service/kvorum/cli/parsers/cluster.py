@@ -1,9 +1,8 @@
 """Arguments and help of the commands for membership and health."""
 
 from argparse import ArgumentTypeError
-from pathlib import Path
 
-from kvorum.cli.declarations import duration_s, flag, number, optional, required
+from kvorum.cli.declarations import duration_s, flag, number, optional, path, required
 from kvorum.cli.parsers.common import ClientArguments, Commands
 from kvorum.util.sizes import parse_size
 
@@ -202,7 +201,7 @@ class TopArguments(ClientArguments):
     "check", "benchmark a cluster or a disk", CHECK, ".cluster.check:run_check", epilog=""
 )
 class CheckArguments(ClientArguments):
-    disk = optional("--disk DIR", "benchmark this directory instead of a cluster", type=Path)
+    disk = optional("--disk DIR", "benchmark this directory instead of a cluster", type=path)
     seconds = optional(
         "--seconds TIME", "duration of each step (default: 3s)", type=duration_s, default=3.0
     )

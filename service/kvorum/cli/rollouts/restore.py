@@ -14,7 +14,8 @@ from kvorum.backup.files import time_text
 from kvorum.cli.backups.point_in_time import load
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.node_setup import node_settings
-from kvorum.cli.parsers.backups import BUMP, BackupSelection
+from kvorum.cli.parsers.backup_selection import BackupSelection
+from kvorum.cli.parsers.backups import BUMP
 from kvorum.cli.parsers.rollouts import RestoreArguments, RestoreJobArguments
 from kvorum.cli.rollouts.before_and_after import ProgressLines, rollout_options
 from kvorum.cli.session import reports_errors

@@ -10,7 +10,6 @@ The interface mirrors ``sync.background``, because the generated modules use bot
 """
 
 import asyncio
-import logging
 import sys
 from collections.abc import Awaitable, Callable, Coroutine, Hashable, Iterable, Iterator
 from contextlib import contextmanager, suppress
@@ -20,9 +19,10 @@ from inspect import isawaitable
 from typing import Any, cast
 
 from kvorum.client.aio.runtime import wait_for
-from kvorum.client.coordination.leasing import sleep_intervals
+from kvorum.client.coordination.clock import sleep_intervals
 from kvorum.client.errors import ClientError, Refused
 from kvorum.client.interruptions import Aborted, clean_exit_returns
+from kvorum.client.log import log
 from kvorum.client.wire.http import WaitingCaller, leave_trace
 
 type Work[T] = Callable[[], Coroutine[Any, Any, T]]
@@ -36,7 +36,6 @@ UNWIND_S = 0.25
 _SHUTDOWN_S = 1.0
 """An event loop that still runs this long after it cancelled a task is not shutting down."""
 
-_log = logging.getLogger("kvorum.client")
 
 _current: ContextVar[Background | None] = ContextVar("current_background", default=None)
 """The background task from which the running code was called, if any."""
@@ -108,7 +107,7 @@ async def run_isolated(function: Callable[[], Any]) -> Any:
         if _cancellations() > earlier:  # This replaces the result, so an error must be logged here.
             error = task.exception() if task.done() and not task.cancelled() else None
             if error is not None and not isinstance(error, ClientError):
-                _log.error("a job or callback failed while it was being stopped", exc_info=error)
+                log.error("a job or callback failed while it was being stopped", exc_info=error)
             raise asyncio.CancelledError
 
 
@@ -124,7 +123,7 @@ def watch_for_exit(
 def report_stop(name: str) -> None:
     """Warn that background work was cancelled, unless its event loop is shutting down."""
     message = "%s has stopped, because its task was cancelled"
-    asyncio.get_running_loop().call_later(_SHUTDOWN_S, _log.warning, message, name)
+    asyncio.get_running_loop().call_later(_SHUTDOWN_S, log.warning, message, name)
 
 
 def _create_task[T](work: Work[T], name: str | None = None) -> asyncio.Task[T]:
@@ -201,14 +200,14 @@ class Background:
         task.cancel()
         await asyncio.wait((task,), timeout=CLEANUP_TIMEOUT_S)
         if not task.done():
-            _log.warning("%s is still running although it was cancelled", task.get_name())
+            log.warning("%s is still running although it was cancelled", task.get_name())
 
 
 async def _call_on_lost(callback: Callable[[], object]) -> None:
     try:
         await run_isolated(callback)
     except Exception:  # noqa: BLE001 - the other callbacks must still run
-        _log.exception("the on_lost callback raised an exception")
+        log.exception("the on_lost callback raised an exception")
 
 
 # --- Cleanups --------------------------------------------------------------------------------
@@ -298,4 +297,4 @@ async def _run_or_warn(work: Work[object]) -> None:
         with contained(), suppress(Refused):  # Nothing is left to release.
             await work()
     except Exception as error:  # noqa: BLE001 - no caller is waiting for it
-        _log.warning("a release failed, so a lock or key may stay until its lease ends: %s", error)
+        log.warning("a release failed, so a lock or key may stay until its lease ends: %s", error)

@@ -38,13 +38,13 @@ from kvorum.client.model import (
     Written,
 )
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
-from kvorum.client.request import selector, to_seconds, whole_seconds
+from kvorum.client.request import HEARTBEAT_S, selector, to_seconds, whole_seconds
 from kvorum.client.state import Config, imported_property, tls_context
 from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Range
-from kvorum.client.wire.feeds import HEARTBEAT_S, Pager, WatchFeed, WatchOptions
+from kvorum.client.wire.feeds import Pager, WatchFeed, WatchOptions
 from kvorum.client.wire.http import (
     Identity,
     RenewToken,

@@ -10,7 +10,8 @@ from kvorum.client.aio.connections import Closable, Connections
 from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.aio.runtime import started
 from kvorum.client.coordination.admission import Admission
-from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow, lease_clock
+from kvorum.client.coordination.clock import lease_clock
+from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,

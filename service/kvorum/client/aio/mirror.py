@@ -21,7 +21,7 @@ from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
 from kvorum.client.aio.recorder import Recorder
 from kvorum.client.aio.runtime import is_suspended, run_in, wait_for, wait_in_property
 from kvorum.client.aio.streams import RangeItems, Watch
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import (
     ClientError,
     DeadlineExceeded,

@@ -20,7 +20,8 @@ from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.lease import Lease, revoke_on_exit, revoke_or_warn
 from kvorum.client.aio.lifecycle import Recipe, Worker
 from kvorum.client.aio.runtime import delays_exit, wait_for
-from kvorum.client.coordination.leasing import RESPONSE_S, ClaimPlan, lease_clock
+from kvorum.client.coordination.clock import lease_clock
+from kvorum.client.coordination.leasing import RESPONSE_S, ClaimPlan
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,
@@ -29,6 +30,7 @@ from kvorum.client.errors import (
     Taken,
 )
 from kvorum.client.interruptions import is_clean_exit, raise_interruption
+from kvorum.client.log import log
 from kvorum.client.model import MISSING, Duration, Json, Written
 from kvorum.client.recipes import Retries, current_campaign, current_worker, is_outage
 from kvorum.client.request import Call, frozen_value, to_seconds
@@ -37,8 +39,6 @@ from kvorum.client.wire.calls import QueueKind
 
 JOB_GRACE_S = 2.0
 """How long a job may take to return after it was asked to stop."""
-
-_log = logging.getLogger("kvorum.client")
 
 
 # --- register --------------------------------------------------------------------------------
@@ -95,7 +95,7 @@ class _Registrant(Worker):
             return calls.put(self.key, self._value, lease=self._lease, if_absent=if_absent)
         if found.lease:
             return None
-        _log.info("%s was written without its lease. Attaching it again", self.name)
+        log.info("%s was written without its lease. Attaching it again", self.name)
         return calls.put(
             self.key,
             found.raw,
@@ -141,7 +141,7 @@ class _Registrant(Worker):
                 )
                 await self._executor.run_on_exit(delete)
         except ClientError as error:
-            _log.warning("cannot confirm that %s is deleted: %s", self.name, error)
+            log.warning("cannot confirm that %s is deleted: %s", self.name, error)
 
 
 async def _revoke(executor: Executor, lease_id: str, ttl_s: float) -> None:
@@ -292,7 +292,7 @@ class Campaign[T](Worker):
             return await self._run(in_background=False)
         except BaseException as error:
             if not (isinstance(error, Exception) or is_interruption(error) or is_clean_exit(error)):
-                _log.warning("%s has stopped, because it raised %r", self.name, error)
+                log.warning("%s has stopped, because it raised %r", self.name, error)
             raise
         finally:
             current_campaign.reset(outer)
@@ -359,17 +359,17 @@ class Campaign[T](Worker):
             if leadership.is_held or (self.is_stopped and isinstance(error, ClientError)):
                 raise
             if not is_outage(error):  # That is why it lost.
-                _log.exception("the job of %r failed after losing leadership", leadership.name)
+                log.exception("the job of %r failed after losing leadership", leadership.name)
         else:
             if leadership.is_held:
                 return result
         if not self.is_stopped:
-            _log.warning("lost the leadership of %r, and stopped its job", leadership.name)
+            log.warning("lost the leadership of %r, and stopped its job", leadership.name)
         return MISSING
 
     def _stop_for_exit(self) -> None:
         level = logging.WARNING if self.delays_exit else logging.INFO
-        _log.log(level, "stopping %s, because the process is exiting", self.name)
+        log.log(level, "stopping %s, because the process is exiting", self.name)
         self.interrupt()
 
     def interrupt(self) -> None:
@@ -396,7 +396,7 @@ class Campaign[T](Worker):
         if await wait_for(self._is_idle, within_s):
             await self.background.stop()
         else:
-            _log.warning(
+            log.warning(
                 "resigning from %r although its job is still running after %g s",
                 self.candidacy.name,
                 JOB_GRACE_S,

@@ -16,7 +16,7 @@ from kvorum.client.aio.background import Background, contained
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.aio.streams import RangeItems
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import DeadlineExceeded, LeaseNotFound, PermissionDenied, TooLarge
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.mirrors import recorder_plan as plan

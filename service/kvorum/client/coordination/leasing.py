@@ -16,10 +16,8 @@ import logging
 import math
 import os
 import socket
-import time
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
-from functools import partial
 from threading import RLock
 from typing import Any, NamedTuple, Protocol
 from weakref import WeakValueDictionary
@@ -28,7 +26,9 @@ from msgspec import Struct
 from msgspec.structs import replace
 
 from kvorum.client import errors
+from kvorum.client.coordination.clock import BRIEF_S, CLOCK_POLL_S, lease_clock
 from kvorum.client.errors import ClientError, LeaseNotFound, Refused, Taken, Unavailable
+from kvorum.client.log import log
 from kvorum.client.model import Claim, Json, KeyValue, LeaseInfo
 from kvorum.client.request import Call
 from kvorum.client.wire import calls
@@ -51,9 +51,6 @@ RESPONSE_S = 0.5
 
 _TRY_S = 3.0
 """The time for an acquisition that does not wait for the holder. It outlasts a leader election."""
-
-_BRIEF_S = 0.1
-"""The timeout for a cleanup call if the cluster has just failed to respond."""
 
 _WITHDRAW_S = 5.0
 """The timeout for leaving the queue. If that fails, the entry goes when its lease expires."""
@@ -124,28 +121,6 @@ def is_transient(error: BaseException) -> bool:
 def process_name() -> str:
     """Return ``HOST:PID``, by which operators recognise a holder that gave no value."""
     return f"{socket.gethostname()}:{os.getpid()}"
-
-
-class RecentOutage:
-    """Whether a client has just waited for the cluster in vain, while starting or stopping.
-
-    An application does both for several recipes in a row, and only the first should wait in full.
-    """
-
-    _REMEMBERED_S = 5.0
-
-    def __init__(self) -> None:
-        self._until_s = -math.inf
-
-    def timeout_s(self, full_s: float) -> float:
-        return min(full_s, _BRIEF_S) if lease_clock() < self._until_s else full_s
-
-    def timed_out(self) -> None:
-        if (now_s := lease_clock()) >= self._until_s:
-            self._until_s = now_s + self._REMEMBERED_S
-
-    def succeeded(self) -> None:
-        self._until_s = -math.inf
 
 
 def new_lease_id() -> str:
@@ -281,7 +256,7 @@ class ClaimPlan:
             return
         for call in self.undo_calls():
             timeout_s = min(max(self._timeout_s(), _CALL_S_MIN), _WITHDRAW_S)
-            yield CallStep(call, _BRIEF_S if is_brief else timeout_s)
+            yield CallStep(call, BRIEF_S if is_brief else timeout_s)
 
     def undo_calls(self) -> Iterator[Call[Any]]:
         """Yield the calls that remove the queue entry, in order. They are safe to repeat."""
@@ -441,29 +416,6 @@ def semaphore_queue(items: Iterable[KeyValue]) -> list[Claim]:
 # --- Local validity of a lease ---------------------------------------------------------------
 
 
-def lease_clock() -> float:
-    """Return monotonic seconds that, like the cluster's time, include time spent suspended."""
-    return _CLOCK()
-
-
-_CLOCK: Callable[[], float] = time.monotonic
-if hasattr(time, "clock_gettime"):  # On macOS, CLOCK_MONOTONIC includes suspend.
-    _CLOCK = partial(time.clock_gettime, getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC))
-
-_CLOCK_POLL_S = 1.0
-"""How often waiters check the lease clock. Timers of events stop while the machine is suspended."""
-
-
-def sleep_intervals(seconds: float) -> Iterator[float]:
-    """Yield sleep durations until ``seconds`` have passed on the lease clock.
-
-    It yields about ten at most, because a process may keep thousands of leases alive.
-    """
-    over_s, interval_s = lease_clock() + seconds, max(_CLOCK_POLL_S, seconds / 10)
-    while (left_s := over_s - lease_clock()) > 0:
-        yield min(left_s, interval_s)
-
-
 class LeaseValidity:
     """The local knowledge of whether a lease is still valid, without asking the cluster.
 
@@ -505,7 +457,7 @@ class LeaseValidity:
     @property
     def poll_s(self) -> float:
         """The seconds to sleep before checking again whether the lease is lost."""
-        return _CLOCK_POLL_S if self.is_released else min(self._remaining_s(), _CLOCK_POLL_S)
+        return CLOCK_POLL_S if self.is_released else min(self._remaining_s(), CLOCK_POLL_S)
 
 
 # --- Held locks and leaderships --------------------------------------------------------------
@@ -515,8 +467,6 @@ QUEUE_POLL_S = 0.05
 
 _POLLS_BEFORE_WARNING = 100
 """A warning is logged after this many polls, since the caller may be waiting for itself."""
-
-_log = logging.getLogger("kvorum.client")
 
 
 class Flag(Protocol):
@@ -594,7 +544,7 @@ class HeldEntry:
         """Report that the entry is gone. The callbacks are left to the lease's keep-alives."""
         reason = EntryRemoved("another client has released it or revoked its lease")
         level = logging.INFO if self.has_callback else logging.WARNING
-        _log.log(level, "lost %s: %s", self._name, reason)
+        log.log(level, "lost %s: %s", self._name, reason)
         self.lost.refusal = self.lost.refusal or reason
         self.lost.set()
 
@@ -610,7 +560,7 @@ def warn_of_wait(entry: QueueEntry, polls: int) -> None:
     ``polls`` is the number of polls so far. The warning is logged once, after a fixed number.
     """
     if polls == _POLLS_BEFORE_WARNING:
-        _log.warning(
+        log.warning(
             "waiting for the %s %r, which this client holds under the same lease: "
             "it has to be released first",
             entry.kind.noun,

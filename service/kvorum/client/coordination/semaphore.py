@@ -30,11 +30,11 @@ from msgspec.structs import asdict, replace
 from kvorum.client.coordination.leasing import TOO_SOON_S, CallStep, ClaimPlan, Flow
 from kvorum.client.errors import ClientError, Compacted, Full, FutureRevision, Taken
 from kvorum.client.model import Change, Claim, Json, KeyValue, Page
-from kvorum.client.request import Call
+from kvorum.client.request import HEARTBEAT_S, Call
 from kvorum.client.txn import Put, key, put
 from kvorum.client.wire import calls, history_calls
 from kvorum.client.wire.calls import QueueKind
-from kvorum.client.wire.feeds import HEARTBEAT_S, PAGE_SIZE, WatchFeed, WatchOptions
+from kvorum.client.wire.feeds import PAGE_SIZE, WatchFeed, WatchOptions
 from kvorum.client.wire.retry import Pause
 
 _FRONT = 64

@@ -13,7 +13,7 @@ from typing import Any, Protocol
 
 from msgspec.structs import replace
 
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import (
     ClientError,
     InvalidRequest,

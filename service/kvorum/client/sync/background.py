@@ -10,7 +10,6 @@ The interface mirrors ``aio.background``, because the generated modules use both
 """
 
 import atexit
-import logging
 import math
 import os
 import sys
@@ -23,7 +22,7 @@ from time import monotonic
 from typing import Any
 from weakref import WeakSet
 
-from kvorum.client.coordination.leasing import sleep_intervals
+from kvorum.client.coordination.clock import sleep_intervals
 from kvorum.client.errors import ClientError, Refused
 from kvorum.client.interruptions import (
     Aborted,
@@ -32,6 +31,7 @@ from kvorum.client.interruptions import (
     is_thrown_by_gevent,
     raise_interruption,
 )
+from kvorum.client.log import log
 from kvorum.client.sync.runtime import is_cooperative, is_exiting, spawn
 from kvorum.client.sync.spare_threads import SpareThreads
 from kvorum.client.wire.http import WaitingCaller, leave_trace
@@ -45,8 +45,6 @@ UNWIND_S = 0.25
 """How long an interrupted caller waits for a release, which then continues in the background."""
 
 _EXIT_POLL_S = 0.5
-
-_log = logging.getLogger("kvorum.client")
 
 
 # --- The application's code ------------------------------------------------------------------
@@ -117,7 +115,7 @@ def watch_for_exit(
 
 def report_stop(name: str) -> None:
     """Warn that background work was ended from outside."""
-    _log.warning("%s has stopped, because its greenlet was killed", name)
+    log.warning("%s has stopped, because its greenlet was killed", name)
 
 
 class Background:
@@ -174,7 +172,7 @@ class Background:
             try:
                 run_isolated(callback)
             except Exception:  # noqa: BLE001 - the other callbacks must still run
-                _log.exception("the on_lost callback raised an exception")
+                log.exception("the on_lost callback raised an exception")
 
     def stop(self) -> None:
         """Ask the thread to exit after its current request. Does not wait for it."""
@@ -281,7 +279,7 @@ class Cleanups:
                 work()
         except Exception as error:  # noqa: BLE001 - the caller raises its own exception
             raise_interruption(error)
-            _log.warning(
+            log.warning(
                 "a release failed, so a lock or key may stay until its lease ends: %s", error
             )
         finally:

@@ -4,7 +4,6 @@
 :mod:`kvorum.client.coordination.holding` says which acquisition a call refers to.
 """
 
-import logging
 import threading
 import weakref
 from contextlib import suppress
@@ -12,14 +11,9 @@ from copy import copy
 from functools import partial
 from typing import Any, Self
 
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.coordination.holding import Acquisition, Acquisitions, Caller
-from kvorum.client.coordination.leasing import (
-    ClaimPlan,
-    Holder,
-    is_transient,
-    lease_clock,
-    process_name,
-)
+from kvorum.client.coordination.leasing import ClaimPlan, Holder, is_transient, process_name
 from kvorum.client.coordination.semaphore import SemaphorePlan
 from kvorum.client.errors import (
     ClientError,
@@ -29,6 +23,7 @@ from kvorum.client.errors import (
     LeaseNotFound,
     Taken,
 )
+from kvorum.client.log import log
 from kvorum.client.model import Claim, ClaimQueue, Duration, Json, Observation
 from kvorum.client.request import to_seconds
 from kvorum.client.sync.background import is_interruption
@@ -42,8 +37,6 @@ from kvorum.client.wire import calls
 from kvorum.client.wire.calls import QueueKind
 from kvorum.client.wire.feeds import LeaderFeed, Pager
 from kvorum.client.wire.retry import WRITE_RETRY_WINDOW_S
-
-_log = logging.getLogger("kvorum.client")
 
 
 class _Waiting:
@@ -256,7 +249,7 @@ class _Held:
         if own and (self._acquisitions.is_in_block(own[-1]) or not may_be_pooled()):
             raise RuntimeError(f"this thread already holds {self._description}: release it first")
         if own:  # A pool may have acquired it for another caller, which will release it.
-            _log.info("waiting for %s, which this thread has acquired before", self._description)
+            log.info("waiting for %s, which this thread has acquired before", self._description)
 
     def _mark_superseded(self) -> None:
         """Mark the earlier acquisitions as lost, if there can be only one holder."""
@@ -450,7 +443,7 @@ class _Held:
             lives_on = self._given_lease_id and not isinstance(error, DeadlineExceeded)
             if lives_on and not has_raised:  # The caller's lease may keep it held for long.
                 raise
-            _log.warning(
+            log.warning(
                 "%s could not be released, and may stay held until its lease expires: %s",
                 self._description,
                 error,

@@ -35,7 +35,7 @@ from kvorum.client.model import (
     Written,
 )
 from kvorum.client.recipes import AlreadyDecided, Once, Tick, Ticks, Update
-from kvorum.client.request import selector, to_seconds, whole_seconds
+from kvorum.client.request import HEARTBEAT_S, selector, to_seconds, whole_seconds
 from kvorum.client.state import Config, imported_property, tls_context
 from kvorum.client.sync.background import resolve
 from kvorum.client.sync.changesets import Changeset, run_write
@@ -45,7 +45,7 @@ from kvorum.client.txn import Comparison, Operation, Write
 from kvorum.client.values import decode
 from kvorum.client.wire import calls
 from kvorum.client.wire.calls import Range
-from kvorum.client.wire.feeds import HEARTBEAT_S, Pager, WatchFeed, WatchOptions
+from kvorum.client.wire.feeds import Pager, WatchFeed, WatchOptions
 from kvorum.client.wire.http import (
     Identity,
     RenewToken,

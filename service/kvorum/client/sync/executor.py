@@ -8,7 +8,8 @@ from typing import Any
 from msgspec.structs import replace
 
 from kvorum.client.coordination.admission import Admission
-from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow, lease_clock
+from kvorum.client.coordination.clock import lease_clock
+from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,

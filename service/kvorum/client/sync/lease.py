@@ -8,6 +8,7 @@ from copy import copy
 from functools import partial
 from typing import Self
 
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.coordination.exclusive import Exclusive
 from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
@@ -16,11 +17,11 @@ from kvorum.client.coordination.leasing import (
     Holder,
     Keeper,
     is_transient,
-    lease_clock,
     new_lease_id,
 )
 from kvorum.client.errors import ClientError, DeadlineExceeded, LeaseNotFound, Refused
 from kvorum.client.interruptions import suppress_failures
+from kvorum.client.log import log
 from kvorum.client.model import Duration, LeaseInfo
 from kvorum.client.request import Call, to_seconds
 from kvorum.client.sync.background import Background, Work, contained
@@ -30,7 +31,6 @@ from kvorum.client.wire import calls
 
 type OnLost = Callable[[], object]
 
-_log = logging.getLogger("kvorum.client")
 
 _REVOCATIONS_MAX = 64
 """How many revocations of a client wait for the end of an outage. Each needs a thread."""
@@ -64,7 +64,7 @@ class LateRevocation:
                     if not (self in waiting and self._background.pause(_REVOCATION_PAUSE_S)):
                         break
         except Exception:  # noqa: BLE001 - no caller is waiting for it
-            _log.exception("stopped revoking a lease after an unexpected error")
+            log.exception("stopped revoking a lease after an unexpected error")
         finally:
             waiting.discard(self)
 
@@ -98,7 +98,7 @@ def revoke_or_warn(executor: Executor, lease_id: str, revoke: Work[None]) -> Non
     try:
         executor.unwind(revoke, lease_id)
     except ClientError as error:
-        _log.warning(
+        log.warning(
             "the lease %s could not be revoked, and will expire after its TTL: %s", lease_id, error
         )
 
@@ -158,7 +158,7 @@ class EntryChecks:
                 found = self._executor.run(calls.find(entry.key), stop=reading.stopped)
                 return found is None and not reading.stopped.is_set()
         except Exception:  # noqa: BLE001 - the checks must continue
-            _log.exception("cannot check the queue entry %r", entry.key)
+            log.exception("cannot check the queue entry %r", entry.key)
         return False
 
     def close(self) -> None:
@@ -277,7 +277,7 @@ class Lease:
                 self._renew_until_lost(keeper)
         except Exception:  # noqa: BLE001 - any error means that the lease is lost
             self._has_failed = True
-            _log.exception("stopped renewing the lease %s after an unexpected error", self.id)
+            log.exception("stopped renewing the lease %s after an unexpected error", self.id)
         finally:
             if not self._renewing.stopped.is_set():
                 self.lost.set()
@@ -302,7 +302,7 @@ class Lease:
             has_callback = self._on_lost or any(entry.has_callback for entry in entries)
             # An application with an on_lost callback decides itself whether to warn.
             level = logging.INFO if has_callback else logging.WARNING
-            _log.log(level, "lost the lease %s: %s", self.id, reason)
+            log.log(level, "lost the lease %s: %s", self.id, reason)
 
     def _renew(self, keeper: Keeper) -> bool:
         """Send one keep-alive, and return whether the lease is still valid."""

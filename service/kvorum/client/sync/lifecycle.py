@@ -13,7 +13,6 @@ A start that fails or is cancelled leaves nothing running, unless another start 
 is waiting or has returned.
 """
 
-import logging
 import os
 import threading
 from abc import ABC, abstractmethod
@@ -22,9 +21,10 @@ from functools import partial
 from typing import Self
 
 from kvorum.client.child_processes import is_importing_for_job, mark_children
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import LeaseNotFound
 from kvorum.client.fork_locks import worker_lock
+from kvorum.client.log import log
 from kvorum.client.model import Duration
 from kvorum.client.recipes import Retries, current_worker, is_temporary
 from kvorum.client.request import to_seconds
@@ -45,8 +45,6 @@ START_WAIT_S = 3.0
 
 _STOP_WAIT_S = 5.0
 """How long ``stop`` waits for a worker that runs elsewhere, whose thread may be blocked."""
-
-_log = logging.getLogger("kvorum.client")
 
 
 class Worker(ABC):
@@ -168,7 +166,7 @@ class Runner[W: Worker]:
         limit_s = to_seconds(wait_s)
         mark_children()
         if self.represents_process and is_importing_for_job():
-            _log.info("not starting a %s in a child of a job", type(self.recipe).__name__)
+            log.info("not starting a %s in a child of a job", type(self.recipe).__name__)
             return
         if defer_until_fork():
             started[self] = None
@@ -179,7 +177,7 @@ class Runner[W: Worker]:
                 raise
             return
         if (stalled := self.own_worker()) is not None and is_suspended(stalled.owner):
-            _log.info("moving %s here, because its process is not running", stalled.name)
+            log.info("moving %s here, because its process is not running", stalled.name)
             self._stop_worker(stalled, lease_clock())
         with worker_lock:
             running = self.own_worker()
@@ -242,7 +240,7 @@ class Runner[W: Worker]:
         outage = self.executor.outage
         limit_s = outage.timeout_s(wait_s)
         if not wait_for(worker.settled, limit_s) and limit_s:
-            _log.warning("%s is not connected yet, and keeps trying", worker.name)
+            log.warning("%s is not connected yet, and keeps trying", worker.name)
             outage.timed_out()
         if worker.failure is not None:
             raise worker.failure

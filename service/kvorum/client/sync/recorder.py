@@ -13,7 +13,7 @@ from random import SystemRandom
 
 import msgspec
 
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import DeadlineExceeded, LeaseNotFound, PermissionDenied, TooLarge
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.mirrors import recorder_plan as plan

@@ -17,7 +17,6 @@ The interface mirrors ``aio.runtime``, because the generated modules use both.
 
 import _thread
 import atexit
-import logging
 import os
 import sys
 import threading
@@ -35,7 +34,8 @@ from kvorum.client.child_processes import (
     is_in_job,
     mark_this_process,
 )
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
+from kvorum.client.log import log
 
 _RESUME_DELAY_S = 0.1
 _PATCH_WAIT_S = 2.0
@@ -47,8 +47,6 @@ started: dict[Any, None] = {}
 
 _greenlets: set[Any] = set()
 _fork_servers: set[int] = set()  # The PID of this process or an ancestor, if it is one.
-
-_log = logging.getLogger("kvorum.client")
 
 
 def owner() -> object:
@@ -149,7 +147,7 @@ def defer_until_fork() -> bool:
     if not hasattr(uwsgi, "worker_id"):
         return False
     if not (uwsgi.has_threads or is_cooperative()):
-        _log.warning("uWSGI runs no background threads, so recipes stall: use --enable-threads")
+        log.warning("uWSGI runs no background threads, so recipes stall: use --enable-threads")
     if not is_uwsgi_master():
         return False
     _hook_into(uwsgi)
@@ -231,7 +229,7 @@ def _resume_all() -> None:
             runner.resume()
         except Exception:  # noqa: BLE001 - the other recipes must still resume
             if not _has_main_ended():  # No thread can start then.
-                _log.exception("cannot resume a %s after a fork", type(runner.recipe).__name__)
+                log.exception("cannot resume a %s after a fork", type(runner.recipe).__name__)
 
 
 def delays_exit() -> bool:

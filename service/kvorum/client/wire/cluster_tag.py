@@ -23,20 +23,18 @@ A server that sends no tag, such as another service at a reused address, checks 
 endpoint is probed before its first request, and skipped if it responds without a tag.
 """
 
-import logging
 import re
 from typing import NamedTuple
 
 from msgspec import Struct
 
 from kvorum.client.errors import InvalidRequest
+from kvorum.client.log import log
 
 NO_TAG = "none"
 """The tag of a node without data."""
 
 _UID = re.compile(r"[A-Za-z0-9._-]{0,80}")
-
-_log = logging.getLogger("kvorum.client")
 
 
 class Mismatch(NamedTuple):
@@ -158,7 +156,7 @@ class KnownCluster:
 
     def _switch_to(self, endpoint: str, tag: str) -> None:
         if tag and self.tag and cluster_id_of(tag) != cluster_id_of(self.tag):
-            _log.warning(
+            log.warning(
                 "%s: the cluster has changed from %s to %s, "
                 "one of which was restored or recovered from the other. Following it",
                 *(endpoint, self.tag, tag),
@@ -170,4 +168,4 @@ class KnownCluster:
     def _warn(self, endpoint: str, mismatch: Mismatch) -> None:
         if mismatch.is_foreign and self._warnings.get(endpoint) != mismatch.reason:
             self._warnings[endpoint] = mismatch.reason
-            _log.warning("%s %s. Skipping this endpoint", endpoint, mismatch.reason)
+            log.warning("%s %s. Skipping this endpoint", endpoint, mismatch.reason)

@@ -22,13 +22,19 @@ from kvorum.client.errors import (
     UnexpectedAnswer,
 )
 from kvorum.client.model import Change, Claim, Event, Observation, Page
-from kvorum.client.request import Call, Query, Response, WireKeyValue, flag, from_json, selector
+from kvorum.client.request import (
+    HEARTBEAT_S,
+    Call,
+    Query,
+    Response,
+    WireKeyValue,
+    flag,
+    from_json,
+    selector,
+)
 from kvorum.client.wire.calls import QueueKind, claim_path
 
 # --- Resumable streams -----------------------------------------------------------------------
-
-
-HEARTBEAT_S = 15
 
 
 class StreamInterrupted(Exception):

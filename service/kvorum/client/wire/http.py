@@ -6,7 +6,6 @@ response time, and whose import takes longer than most commands. httpx carries o
 through a transport that the user supplied.
 """
 
-import logging
 import os
 import re
 import select
@@ -34,6 +33,7 @@ from httptools import (
 
 from kvorum.client.errors import ClientError, InvalidRequest, UnexpectedAnswer
 from kvorum.client.interruptions import raise_interruption
+from kvorum.client.log import log
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.wire.retry import PROBE, UNIX, Cause, NoResponse, Send
 from kvorum.util.dns import LookupFailed, Name
@@ -44,8 +44,6 @@ if TYPE_CHECKING:
     from opentelemetry.context import Context
     from opentelemetry.propagators.textmap import TextMapPropagator
     from opentelemetry.trace import Tracer
-
-_log = logging.getLogger("kvorum.client")
 
 
 # --- Connection errors -----------------------------------------------------------------------
@@ -631,7 +629,7 @@ class Identity:
             from kvorum.util.sizes import duration_text  # noqa: PLC0415  # slow to import
 
             self._warned_of = headers
-            _log.warning(
+            log.warning(
                 "the %s expires in %s. Replace it before then, or requests will be rejected",
                 "token" if "authorization" in dict(headers) else "client certificate",
                 duration_text(float(left)),

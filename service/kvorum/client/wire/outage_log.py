@@ -1,14 +1,12 @@
 """Logs the start and the end of an outage, instead of each request that fails during it."""
 
-import logging
 from time import monotonic
 
 from kvorum.client.errors import ClientError, DeadlineExceeded, Unavailable, WriteUnconfirmed
+from kvorum.client.log import log
 
 _TIMEOUTS = (DeadlineExceeded, Unavailable, WriteUnconfirmed)
 """One kind of error. They differ only in how far the last attempt got."""
-
-_log = logging.getLogger("kvorum.client")
 
 
 class OutageLog:
@@ -28,10 +26,10 @@ class OutageLog:
             self._since_s = monotonic()
         if kind not in self._logged:
             self._logged |= {kind}
-            _log.warning("%s: %s. Retrying", what, error)
+            log.warning("%s: %s. Retrying", what, error)
 
     def succeeded(self) -> None:
         if self._logged:
             self._logged = frozenset()
             if self._recovery:
-                _log.warning("%s, after %.1f s", self._recovery, monotonic() - self._since_s)
+                log.warning("%s, after %.1f s", self._recovery, monotonic() - self._since_s)

@@ -3,7 +3,6 @@
 Only clients with an https endpoint import this module, because :mod:`ssl` is slow to import.
 """
 
-import logging
 import os
 import ssl
 from collections.abc import Iterable
@@ -12,9 +11,8 @@ from typing import Any, Self
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.interruptions import raise_interruption
+from kvorum.client.log import log
 from kvorum.client.wire.http import FileName
-
-_log = logging.getLogger("kvorum.client")
 
 
 class FileContext(ssl.SSLContext):
@@ -44,7 +42,7 @@ class FileContext(ssl.SSLContext):
             except InvalidRequest as error:
                 if self._last_warning != str(error):
                     self._last_warning = str(error)
-                    _log.warning("%s. Continuing with the previous certificates", error)
+                    log.warning("%s. Continuing with the previous certificates", error)
         context = self._loaded[1]
         if self._protocols:
             context.set_alpn_protocols(self._protocols)

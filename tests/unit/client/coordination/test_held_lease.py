@@ -9,7 +9,7 @@ from typing import Any
 import httpx
 import pytest
 
-from kvorum.client.coordination import leasing
+from kvorum.client.coordination import clock as client_clock
 from kvorum.client.errors import LeaseNotFound, NotSignedIn, OutcomeUnknown
 from tests.support.client.fake_cluster import FakeCluster, until
 from tests.support.client.scripted import (
@@ -121,13 +121,13 @@ async def test_a_loss_is_detected_soon_after_a_suspend(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """The next renewal is ten seconds away, on a clock that stopped during the suspension."""
-    now, reported = leasing._CLOCK, threading.Event()
+    now, reported = client_clock._CLOCK, threading.Event()
     async with (
         entered(make_client(kind, cluster)) as client,
         entered(client.lease(30, on_lost=reported.set)) as lease,
     ):
         await asyncio.sleep(0)  # Let the renewal task start its sleep.
-        monkeypatch.setattr(leasing, "_CLOCK", lambda: now() + 60)
+        monkeypatch.setattr(client_clock, "_CLOCK", lambda: now() + 60)
         assert await is_set(reported, 5)
         assert cluster.leases[lease.id] == 0, "it was renewed after its end"
 
@@ -359,12 +359,12 @@ async def test_a_lease_that_waited_for_the_cluster_is_alive(
     kind: str, cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, *, has_ended: bool
 ) -> None:
     """The first attempt was applied, but the response arrived after the TTL had passed."""
-    now = leasing._CLOCK
+    now = client_clock._CLOCK
 
     def node(request: httpx.Request) -> httpx.Response:
         response = cluster(request)
-        if request.url.path == "/leases" and leasing._CLOCK is now:
-            monkeypatch.setattr(leasing, "_CLOCK", lambda: now() + 7)
+        if request.url.path == "/leases" and client_clock._CLOCK is now:
+            monkeypatch.setattr(client_clock, "_CLOCK", lambda: now() + 7)
             if has_ended:
                 cluster.end(lease.id)
         return response

@@ -8,8 +8,9 @@ from typing import Any
 import httpx
 import pytest
 
+from kvorum.client.coordination import clock as client_clock
 from kvorum.client.coordination import leasing
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import (
     ClientClosed,
     Conflict,
@@ -290,7 +291,7 @@ async def test_a_lock_is_not_held_once_its_ttl_has_passed_locally(
         assert lock.is_held
         later_s = lease_clock() + 60  # As if the machine had been suspended.
         with monkeypatch.context() as patch:
-            patch.setattr(leasing, "_CLOCK", lambda: later_s)
+            patch.setattr(client_clock, "_CLOCK", lambda: later_s)
             assert not lock.is_held
             assert lock.lost.is_set()
 
@@ -306,7 +307,7 @@ async def test_a_lease_that_was_lost_does_not_come_back(
         """Simulate a host suspension during a keepalive that lasts until the lease has expired."""
         if request.url.path.endswith("/keepalive") and not seen:
             later_s = lease_clock() + lease.remaining_s + 0.01
-            monkeypatch.setattr(leasing, "_CLOCK", lambda: later_s)
+            monkeypatch.setattr(client_clock, "_CLOCK", lambda: later_s)
             seen.append(lease.lost.is_set())
         return cluster(request)
 

@@ -7,8 +7,9 @@ from typing import Any
 import httpx
 import pytest
 
+from kvorum.client.coordination import clock as client_clock
 from kvorum.client.coordination import leasing
-from kvorum.client.coordination.leasing import lease_clock
+from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import (
     DeadlineExceeded,
     OutcomeUnknown,
@@ -111,7 +112,7 @@ async def test_no_write_is_repeated_after_a_long_sleep_of_the_machine(
 
     def node(request: httpx.Request) -> httpx.Response:
         later_s = lease_clock() + 20
-        monkeypatch.setattr(leasing, "_CLOCK", lambda: later_s)
+        monkeypatch.setattr(client_clock, "_CLOCK", lambda: later_s)
         raise httpx.ReadError("the connection broke", request=request)
 
     log = Log(node)

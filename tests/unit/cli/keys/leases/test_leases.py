@@ -6,7 +6,7 @@ import httpx
 import pytest
 
 from kvorum.cli.keys import leases
-from kvorum.client.coordination import leasing
+from kvorum.client.coordination import clock as client_clock
 from tests.support.cli.command_line import CommandLine
 from tests.support.client.scripted import ok, problem_response
 from tests.unit.cli.keys.leases.conftest import InterceptedCluster
@@ -39,7 +39,7 @@ class Waiting:
 def waiting(monkeypatch: pytest.MonkeyPatch) -> Waiting:
     fake = Waiting()
     monkeypatch.setattr(leases, "InterruptibleEvent", lambda: fake)
-    monkeypatch.setattr(leasing, "_CLOCK", lambda: fake.now_s)
+    monkeypatch.setattr(client_clock, "_CLOCK", lambda: fake.now_s)
     return fake
 
 
