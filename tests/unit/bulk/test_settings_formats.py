@@ -187,12 +187,15 @@ class TestIni:
         assert values("[a] ; as [b]\nx=1\n[c[0]]\ny=2\n", "ini") == {"a/x": "1", "c[0]/y": "2"}
 
     @pytest.mark.parametrize("is_extended", [False, True])
-    @pytest.mark.parametrize("above", ["path = /srv/a", "path: a:1", "path = a = b", "path=a=b"])
+    @pytest.mark.parametrize(
+        "above", ["path = /srv/a", "path: a:1", "path = a = b", "path=a=b", "path = a=b", "path ="]
+    )
     @pytest.mark.parametrize(
         "line",
         [
             *("read only = yes", "port: 5432", "port : 1", "hosts[] = a", "env[PATH] = /bin"),
             *("a/b = 1", '"a" = 1', "größe = 1", "empty =", "[1st]", "[db] port = 1", "[db] ; c"),
+            *("host = db1", "host=db1", "HOST = db1", "host: db1"),
         ],
     )
     def test_no_setting_is_joined_to_the_value_above(
@@ -230,7 +233,8 @@ class TestIni:
         assert values(text, "ini", extended_ini=True) == expected
 
     @pytest.mark.parametrize(
-        "text", ["a = blue #42", "a =;b", "a = b\n  quick", "some words", "log format: level=%s"]
+        "text",
+        ["a = blue #42", "a =;b", "a = b\n  quick", "a =\n  quick", "a b", "log format: level=%s"],
     )
     def test_the_extended_syntax_guesses_nothing(self, text: str) -> None:
         assert "--extended-ini" not in error_of(text, "ini", extended_ini=True)
@@ -259,6 +263,15 @@ class TestIni:
         text = "weights = 'a = 1\n  b = 2\n  [c]'"
         assert values(text, "ini", extended_ini=is_extended) == {"weights": "a = 1\nb = 2\n[c]"}
 
+    @pytest.mark.parametrize("is_extended", [False, True])
+    def test_the_error_explains_both_meanings_of_a_line_below_an_empty_value(
+        self, is_extended: bool
+    ) -> None:
+        error = error_of("a =\n  b = c", "ini", extended_ini=is_extended)
+        assert "remove its indentation; otherwise put the whole value in quotes" in error
+        assert values("a =\nb = c", "ini", extended_ini=is_extended) == {"a": "", "b": "c"}
+        assert values("a = '\n  b = c'", "ini", extended_ini=is_extended) == {"a": "\nb = c"}
+
     def test_other_formats_have_no_extended_syntax(self) -> None:
         with pytest.raises(InvalidOption, match="--extended-ini requires INI"):
             source_of("a=1", "env", extended_ini=True)
@@ -278,10 +291,9 @@ class TestIni:
     @pytest.mark.parametrize(
         "value",
         [
-            *("\nA = 1\nB = 2", "A=1\nB=2", "a\nb==1\nc>=2\nd >= 3", "a\n[1, 2]", "a:1\nb:2"),
+            *("a\nb==1\nc>=2\nd >= 3", "\na\nb==1", "a\n[1, 2]", "80\n443", "3.9\n3.15"),
             *("a\nhttp://b\nC:\\c\nd::e", "a\npytest --cov=b", '{\n"a": 1\n}'),
-            *("\napp = app.cli:main", "\npy315: mypy\nslow: takes long", "80\n443", "3.9\n3.15"),
-            *('\n["a"]', "\ncoverage report --fail-under=100", "\nmake jobs=4"),
+            *('\n["a"]', "\ncoverage report --fail-under=100"),
         ],
     )
     def test_a_value_may_have_several_lines(self, value: str) -> None:

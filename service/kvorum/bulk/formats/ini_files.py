@@ -46,16 +46,13 @@ _OTHER_QUOTES = re.compile(r"(?:\"{3}|'{3}).|`[^`]*`\Z", re.DOTALL)
 
 _WORD = r"""[^\s=:<>!~;,"'(){}]++"""
 _SETTING = re.compile(
-    rf"{_WORD}(?:[ \t]++(?=\w){_WORD})*+(?P<delimiter>[ \t]*+(?:=(?!=)|:(?![:/\\]))[ \t]?)"
+    rf"{_WORD}(?:[ \t]++(?=\w){_WORD})*+[ \t]*+(?:=(?!=)|:(?![:/\\]))"
     r"|[^=]*[ \t]=(?:[ \t]|$)"
 )
 """The start of a line that looks like a setting, unlike a requirement, a URL or a command."""
-_SECTION = re.compile(r"\[[^],]++\](?![],])")
-_SCALAR = r"(?i:-?\d[\d.]*+|yes|no|on|off|true|false)"
-_NUMBER_OR_BOOLEAN = re.compile(_SCALAR)
-_NAME = r"[a-z][a-z0-9_.-]*+"
-_SCALAR_SETTING = re.compile(rf"{_NAME}(?:\s*+|(?: {_NAME})++\s++)[=:]\s*+{_SCALAR}")
-"""Such as ``port = 5432``, and unlike an environment variable, an entry point or a command."""
+_SECTION = re.compile(r'\[(?!["{])[^],]++\](?![],])')
+"""The start of a line that looks like a section's header, unlike a JSON array."""
+_NUMBER_OR_BOOLEAN = re.compile(r"(?i:-?\d[\d.]*+|yes|no|on|off|true|false)")
 
 
 class _Line(NamedTuple):
@@ -217,18 +214,13 @@ class _Reader:
         """Reject a value that includes the next setting, only because that is indented further."""
         first, *others = typed.split("\n")
         for line, text in zip(statement.continued, others, strict=False):
-            is_aligned = line.indentation in self._indentations
-            if first:
-                has_flags = self._is_extended or is_aligned
-                is_item = _is_like_first(text, first, statement, has_flags=has_flags)
-            else:
-                is_item = _is_item_of_block(text, is_aligned=is_aligned)
-            if text and not is_item:
-                way = "start the value below its name" if first else "put the value in quotes"
+            has_flags = self._is_extended or line.indentation in self._indentations
+            if text and _may_be_statement(text, first, has_flags=has_flags):
                 raise Unreadable(
                     line.number,
                     f"an indented line would become part of the value of {key}. If it is a setting "
-                    f"or a section, remove its indentation; otherwise {way}",
+                    "or a section, remove its indentation; otherwise put the whole value in "
+                    "quotes, and open them beside its name",
                 )
 
     def _comment_error(self) -> Unreadable:
@@ -263,33 +255,17 @@ def _check_quotes(number: int, key: str, typed: str) -> None:
     raise Unreadable(number, reason)
 
 
-def _is_like_first(text: str, first: str, statement: _Statement, *, has_flags: bool) -> bool:
-    """Return whether a line can be a further item of a value that starts beside its name.
+def _may_be_statement(text: str, first: str, *, has_flags: bool) -> bool:
+    """Return whether an indented line can be read as a setting, a flag or a section's header.
 
-    Items may look like settings if they are all alike, and unlike the setting itself, as in
-    ``setenv = A=1`` with ``B=2`` below it.
+    ``first`` is the first line of the value above. An empty one proves nothing: tox continues
+    ``setenv =`` with ``A = b``, but Git and Samba read ``host = db1`` below ``password =`` as the
+    next setting.
     """
-    if _SECTION.match(text):
+    if _SECTION.match(text) or _SETTING.match(text):
+        return True
+    if _NUMBER_OR_BOOLEAN.fullmatch(text):
         return False
     if _NUMBER_OR_BOOLEAN.fullmatch(first) and not _NUMBER_OR_BOOLEAN.match(text):
-        return False
-    if delimiter := _delimiter_of(text):
-        return delimiter == _delimiter_of(first) != _delimiter_of(statement.text)
-    return not (has_flags and _FLAG.fullmatch(text))
-
-
-def _is_item_of_block(text: str, *, is_aligned: bool) -> bool:
-    """Return whether a line can belong to a value that starts below its name.
-
-    Such lines often look like settings, as those below ``setenv =`` and ``console_scripts =`` do.
-    ``is_aligned`` means that the file has a setting or a section with the same indentation.
-    """
-    if _SECTION.match(text) and text[1].isalpha():  # It could otherwise be a JSON array.
-        return False
-    return not (_SCALAR_SETTING.fullmatch(text) or (is_aligned and _delimiter_of(text)))
-
-
-def _delimiter_of(text: str) -> str:
-    """Return the delimiter, with its spaces, if the text looks like a setting, or else ""."""
-    found = _SETTING.match(text)
-    return (found["delimiter"] or " = ") if found else ""
+        return True
+    return has_flags and _FLAG.fullmatch(text) is not None
