@@ -10596,7 +10596,7 @@ components:
           format: int64
         largest:
           $ref: '#/components/schemas/MemberStoreItemLargest'
-          description: What takes the most space, if the store is full or nearly so.
+          description: What takes the most space in a nearly full store, if the caller may read it.
       required:
       - keys
       - sizeBytes
@@ -10604,7 +10604,7 @@ components:
       - isFull
       - reservedBytes
     MemberStoreItemLargest:
-      description: What takes the most space, if the store is full or nearly so.
+      description: What takes the most space in a nearly full store, if the caller may read it.
       examples:
       - ''
       type: string
@@ -12278,7 +12278,7 @@ components:
           description: Whether a full store stops only its largest folder, or one user's leases.
         largestFolder:
           $ref: '#/components/schemas/StoreItemLargestFolder'
-          description: The folder that a full store stops. Absent if it stops a user's leases.
+          description: The folder that a full store stops, if it stops one that the caller may read.
         reservedBytes:
           $ref: '#/components/schemas/StoreItemReservedBytes'
           description: The part of `sizeBytes` that the budgets of retained prefixes reserve.
@@ -12384,7 +12384,7 @@ components:
       type: boolean
       default: false
     StoreItemLargestFolder:
-      description: The folder that a full store stops. Absent if it stops a user's leases.
+      description: The folder that a full store stops, if it stops one that the caller may read.
       examples:
       - null
       anyOf:

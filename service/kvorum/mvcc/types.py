@@ -3,13 +3,13 @@
 They are in a module of their own because mypyc cannot compile msgspec Structs.
 """
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from enum import IntEnum
 from itertools import islice
 from typing import Final
 
 from msgspec import Struct
-from msgspec.structs import astuple
+from msgspec.structs import astuple, replace
 
 from kvorum.mvcc.ordered import FrozenMap, OrderedKeys
 from kvorum.schemas.lease_ids import IMPLICIT_PREFIX
@@ -239,6 +239,10 @@ class Consumer(Row, frozen=True):
     folder: bytes = b""
     lease_owner: str | None = None
 
+    def is_visible(self, may_read: Callable[[KeyRange], bool]) -> bool:
+        """Return whether a caller may learn of it: it names no folder, or one that is readable."""
+        return not self.folder or may_read(prefix_range(self.folder))
+
     def describe(self, size_bytes: int) -> str:
         folder = self.folder[:_SHOWN_BYTES_MAX].decode(errors="backslashreplace")
         name = folder_text(folder) if self.lease_owner is None else leases_text(self.lease_owner)
@@ -264,6 +268,12 @@ class Exceeded(Row, frozen=True, tag=4):
     @property
     def is_of_prefix(self) -> bool:
         return self.limit in (Limit.PREFIX, Limit.LOCKS)
+
+    def visible(self, may_read: Callable[[KeyRange], bool]) -> Exceeded:
+        """Return what a caller may learn. ``prefix`` stays, since the write's own key has it."""
+        if self.largest is None or self.largest.is_visible(may_read):
+            return self
+        return replace(self, largest=None, largest_bytes=0)
 
     def describe(self) -> str:
         sizes = {

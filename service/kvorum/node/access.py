@@ -84,7 +84,11 @@ class Permissions:
         """Require ``access`` to every key of a range."""
 
     def may_read(self, _keys: KeyRange) -> bool:
-        """Return whether every key of a range may be read. Nothing is audited."""
+        """Return whether every key of a range may be read. Nothing is audited.
+
+        This also decides whether a response may name a key, prefix or lock that the request has
+        not named.
+        """
         return True
 
     def check_lease(self, access: Access, lease: Lease | None) -> None:
@@ -151,6 +155,9 @@ class TxnReadPermissions(Permissions):
             self._permissions.check_keys(Access.READ, keys)
         self._permissions.check_command(command)
 
+    def may_read(self, keys: KeyRange) -> bool:
+        return self._permissions.may_read(keys)
+
 
 class NodeComparePermissions(Permissions):
     """Permissions that skip the first ``count`` comparisons of a ``Txn``, which are the node's."""
@@ -165,6 +172,9 @@ class NodeComparePermissions(Permissions):
     def check_command(self, command: Command) -> None:
         assert isinstance(command, Txn), "only a transaction has comparisons"
         self._permissions.check_command(replace(command, compares=command.compares[self._count :]))
+
+    def may_read(self, keys: KeyRange) -> bool:
+        return self._permissions.may_read(keys)
 
 
 _READ: Final = Access.READ

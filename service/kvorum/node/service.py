@@ -334,7 +334,8 @@ class KvService(ReadWriteService):
 
     def store_info(self) -> StoreInfo:
         """Return the size and the limits of the store."""
-        return store_info(self.options, self._machine, watchers=self._shared.hub.watchers)
+        may_read, watchers = self._permissions.may_read, self._shared.hub.watchers
+        return store_info(self.options, self._machine, may_read, watchers=watchers)
 
     def may_monitor(self, keys: KeyRange) -> bool:
         """Return whether the caller may see the metrics that name a prefix with these keys."""

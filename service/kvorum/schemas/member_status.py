@@ -68,7 +68,7 @@ class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
     is_full: IsFull
     reserved_bytes: Annotated[int, doc(RESERVED_BYTES, 0)]
     largest: Annotated[
-        str, doc("What takes the most space, if the store is full or nearly so.", "")
+        str, doc("What takes the most space in a nearly full store, if the caller may read it.", "")
     ] = ""
 
 

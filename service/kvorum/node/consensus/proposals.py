@@ -34,10 +34,11 @@ from kvorum.errors import (
     Rejected,
     RequestIdReused,
     Stopped,
+    Unauthenticated,
 )
 from kvorum.mvcc.commands import Stamp, decode_command, encode_batch
 from kvorum.mvcc.requests.fingerprints import are_different
-from kvorum.mvcc.types import Outcome, Status
+from kvorum.mvcc.types import Exceeded, Outcome, Status
 from kvorum.net.shared_limits import Holder, SharedLimit
 from kvorum.node.access import UNRESTRICTED, Permissions, holder_of
 from kvorum.node.consensus.context import NodeContext
@@ -57,7 +58,9 @@ IN_DOUBT_FACTOR = 4
 NEVER_S = float("-inf")
 
 
-def deliver(outcome: Outcome, fingerprint: int, waiter: Waiter[Outcome]) -> None:
+def deliver(
+    outcome: Outcome, fingerprint: int, waiter: Waiter[Outcome], permissions: Permissions
+) -> None:
     """Complete a request with the outcome of its ID, unless that is another request's outcome.
 
     ``fingerprint`` is that of the request, or 0 if its ID is newly generated.
@@ -71,8 +74,17 @@ def deliver(outcome: Outcome, fingerprint: int, waiter: Waiter[Outcome]) -> None
         )
     elif outcome.status is _CHANGESET_REFUSED:
         waiter.set_exception(Conflict(outcome.message))
+    elif isinstance(outcome.result, Exceeded):
+        waiter.set_result(replace(outcome, result=_visible(outcome.result, permissions)))
     else:
         waiter.set_result(outcome)
+
+
+def _visible(exceeded: Exceeded, permissions: Permissions) -> Exceeded:
+    try:
+        return exceeded.visible(permissions.may_read)
+    except Unauthenticated:  # The credential was revoked while the write was in flight.
+        return exceeded.visible(lambda _: False)
 
 
 class Write:
@@ -141,10 +153,10 @@ class Write:
             if self.fingerprint in (0, outcome.fingerprint) and not outcome.status:  # Most writes.
                 self.waiter.set_result(outcome)
             else:
-                deliver(outcome, self.fingerprint, self.waiter)
+                deliver(outcome, self.fingerprint, self.waiter, self.permissions)
         for waiter, fingerprint in self._others:
             if not waiter.done():
-                deliver(outcome, fingerprint, waiter)
+                deliver(outcome, fingerprint, waiter, self.permissions)
 
     def recheck(self) -> None:
         """Re-check this write's permissions after access was revoked, and fail it if now denied."""

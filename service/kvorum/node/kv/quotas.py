@@ -101,8 +101,9 @@ class QuotaAdmin:
             has_put = any(write.value_bytes is not None for write in writes)
             forecast.add_step(growths, has_put=has_put)
             await sleep(0)
-        exceeded = forecast.exceeded
-        return "" if exceeded is None else exceeded.describe(), forecast.cursor.encode()
+        exceeded, may_read = forecast.exceeded, self._permissions.may_read
+        problem = "" if exceeded is None else exceeded.visible(may_read).describe()
+        return problem, forecast.cursor.encode()
 
     async def _admit(self, command: QuotaCommand) -> None:
         self._permissions.check_root(limits_action(command))

@@ -123,7 +123,7 @@ class RevertPlanner:
             position = page.rest
             await sleep(0)
         if forecast.exceeded is not None:
-            raise Full(forecast.exceeded.describe())
+            raise Full(forecast.exceeded.visible(self._permissions.may_read).describe())
 
     def _check_readable(self, changeset: NetChanges, key: bytes) -> None:
         """Raise ``PermissionDenied`` without naming the key, which the caller may not know."""

@@ -384,7 +384,8 @@ class ReadWriteService(ReadService):
             waiter = self._auditor.follow_write(command, txn, waiter)
 
         if first is not None:
-            deliver(Repeated.of(replace(first, request_id=request.request_id)), fingerprint, waiter)
+            repeated = Repeated.of(replace(first, request_id=request.request_id))
+            deliver(repeated, fingerprint, waiter, permissions)
             return
         weight = 1 if type(command) in _UNIT_WEIGHT else weight_of(command, machine)
         self._proposals.submit(request_id, encoded, waiter, weight, permissions, fingerprint)

@@ -18,7 +18,6 @@ from msgspec import Struct
 from msgspec.structs import asdict, replace
 
 from kvorum.mvcc.commands import Mode
-from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, prefix_range, single_key
 from kvorum.node.consensus.connectivity import Connectivity, Links
 from kvorum.node.consensus.context import NodeContext
@@ -199,9 +198,7 @@ class OwnReport:
             up_ms=round((context.clock.monotonic_s() - self._started_s) * 1000),
             recent=self._roles.recent(),
             followers=self._followers(),
-            store=MemberStoreItem(
-                *usage, machine.retention.reserved_bytes, _largest(machine, options.quota_bytes)
-            ),
+            store=MemberStoreItem(*usage, machine.retention.reserved_bytes),
             refusal=integrity.quarantine.condition().quarantine
             or context.restrictions.reason
             or "",
@@ -223,6 +220,14 @@ class OwnReport:
 
     def quotas(self, may_read: Callable[[KeyRange], bool]) -> list[QuotaItem]:
         return describe_quotas(self._context.machine, may_read)
+
+    def largest(self, may_read: Callable[[KeyRange], bool]) -> str:
+        """Name what takes the most space in a store that is nearly full, if the caller may know."""
+        machine, quota_bytes = self._context.machine, self._context.options.quota_bytes
+        if not (machine.is_full or 0 < quota_bytes * NEARLY_FULL_MIN < machine.size_bytes):
+            return ""
+        size_bytes, consumer = machine.largest_consumer
+        return consumer.describe(size_bytes) if size_bytes and consumer.is_visible(may_read) else ""
 
     def is_excluded(self) -> bool:
         """Return whether this node is empty, and exchanges no messages because peers reject it."""
@@ -432,7 +437,8 @@ class Overviews:
         integrity = self._reports.own.integrity
         condition, heard = integrity.quarantine.condition(), integrity.suspects.conditions()
         rows, margin = self._rows(membership, own, heard)
-        members = tuple(status for status, _ in rows)
+        largest = self._reports.own.largest(self._may_read_keys)
+        members = tuple(_with_largest(status, largest) for status, _ in rows)
         if self._reports.own.is_excluded():
             members = tuple(self._from_outside(member, heard) for member in members)
         stalemate = self._reports.joining.stalemate
@@ -702,9 +708,7 @@ def _with_last_known(
     )
 
 
-def _largest(machine: StateMachine, quota_bytes: int) -> str:
-    """Name what takes the most space, but only once that concerns everyone who sees the status."""
-    if not (machine.is_full or 0 < quota_bytes * NEARLY_FULL_MIN < machine.size_bytes):
-        return ""
-    size_bytes, consumer = machine.largest_consumer
-    return consumer.describe(size_bytes) if size_bytes else ""
+def _with_largest(status: MemberStatusItem, largest: str) -> MemberStatusItem:
+    """Set a store's largest consumer. A peer's text is replaced, as it is not for every caller."""
+    store = status.store
+    return status if store is None else replace(status, store=replace(store, largest=largest))

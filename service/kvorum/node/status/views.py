@@ -12,6 +12,7 @@ from msgspec import Struct
 from kvorum.mvcc.commands import Command, EtcdTxn, Txn, decode_batch, parts_of, unwrapped
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
+from kvorum.mvcc.types import KeyRange
 from kvorum.node.options import NodeOptions
 from kvorum.raft.membership import Membership, decode_membership
 from kvorum.raft.types import Entry, EntryKind, Index, NodeId
@@ -69,7 +70,7 @@ class StoreInfo(Struct, frozen=True):
     format_level_max: int  # the highest level that this release supports
     alarms: Collection[int] = ()  # numeric ids of the members with a NOSPACE alarm
     has_reserve: bool = False  # whether a full store stops only its largest consumer
-    largest_folder: str | None = None  # that consumer, unless it is a user's leases
+    largest_folder: str | None = None  # that consumer, if it is a folder that the caller may read
     reserved_bytes: int = 0  # the part of size_bytes that retention budgets reserve
     oldest_revision: int = 0  # the earliest start of the shared history and those of folders
     folder_histories: int = 0  # the folders that have a history of their own
@@ -103,23 +104,29 @@ def cluster_info(
     )
 
 
-def _stopped_folder(machine: StateMachine) -> str | None:
+def _stopped_folder(machine: StateMachine, may_read: Callable[[KeyRange], bool]) -> str | None:
     if not machine.is_full:
         return None
     _, consumer = machine.largest_consumer
-    if consumer.lease_owner is not None:
+    if consumer.lease_owner is not None or not consumer.is_visible(may_read):
         return None
     return consumer.folder.decode(errors="backslashreplace")
 
 
-def store_info(options: NodeOptions, machine: StateMachine, *, watchers: int) -> StoreInfo:
+def store_info(
+    options: NodeOptions,
+    machine: StateMachine,
+    may_read: Callable[[KeyRange], bool],
+    *,
+    watchers: int,
+) -> StoreInfo:
     return StoreInfo(
         keys=machine.key_count,
         size_bytes=machine.size_bytes,
         quota_bytes=options.quota_bytes,
         is_full=machine.is_full,
         has_reserve=machine.level >= TEAMS_LEVEL,
-        largest_folder=_stopped_folder(machine),
+        largest_folder=_stopped_folder(machine, may_read),
         revision=machine.revision,
         compacted_revision=machine.compacted_revision,
         history_revisions=machine.history_revisions,

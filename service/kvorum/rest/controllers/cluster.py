@@ -94,7 +94,7 @@ class StoreItem(Model, frozen=True, kw_only=True):
     ] = False
     largest_folder: Annotated[
         str | None,
-        doc("The folder that a full store stops. Absent if it stops a user's leases.", None),
+        doc("The folder that a full store stops, if it stops one that the caller may read.", None),
     ] = None
     reserved_bytes: Annotated[int, doc(member_status.RESERVED_BYTES, 0)] = 0
     revision: Revision
