@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect, useId, useMemo } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
-import { folderName, plural, timeOfAge, visibleValue } from "../format.ts";
+import { clock, folderName, plural, timeOfAge, visibleValue } from "../format.ts";
 import { child, type Node } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
 import { below, may, mayWriteBelow } from "../session.ts";
@@ -150,6 +150,7 @@ export function FolderHistory({ prefix, onClose }: Properties) {
       {page && !filters.value.changeset && (
         <ReachNote folder={prefix} reach={page} more={isEmpty && !isFiltered ? "It has no changes to this folder." : ""} />
       )}
+      {page && <p class="muted">As of {clock(pages.startedAt)}. Search again to see later changes.</p>}
       {pages.items.value.map((item) => (
         <Row key={item.changeset} prefix={prefix} item={item} onRevert={() => (reverted.value = item.changeset)} />
       ))}

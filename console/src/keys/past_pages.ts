@@ -24,6 +24,8 @@ export class PastPages<Listed, Item> {
   readonly page = signal<Page | null>(null);
   readonly isLoading = signal(false);
   readonly problem = signal("");
+  /** The list has no changes from after this time. */
+  readonly startedAt = Date.now();
   private running = new AbortController();
   private readonly path: string;
   private readonly query: Options["query"];

@@ -53,6 +53,8 @@ class Coordination {
   readonly revoking = signal<string | null>(null);
   private wanted: Wanted = { prefix: "", cursors: [] };
   private isReading = false;
+  /** Whether a refresh was requested after the current read began, so that its response may be old. */
+  private isOutdated = false;
 
   show(wanted: Wanted): void {
     this.wanted = wanted;
@@ -60,8 +62,10 @@ class Coordination {
   }
 
   async refresh(): Promise<void> {
+    this.isOutdated = true;
     if (this.isReading || document.hidden) return;
     this.isReading = true;
+    this.isOutdated = false;
     const { wanted } = this;
     const query = { prefix: wanted.prefix || undefined, cursor: wanted.cursors.at(-1), limit: PAGE, ...consistency() };
     try {
@@ -78,7 +82,7 @@ class Coordination {
       this.problem.value = failure(error);
     }
     this.isReading = false;
-    if (wanted !== this.wanted) await this.refresh();
+    if (this.isOutdated) void this.refresh();
   }
 
   /** Return the milliseconds until a lease expires, unless it is renewed. */
@@ -227,12 +231,14 @@ export function LocksPage() {
     all.releasing.value = all.revoking.value = null;
     void all.refresh();
   };
+  const releasing = all.releasing.value;
+  const listed = releasing && page.items.find(({ kind, name }) => kind === releasing.one.kind && name === releasing.one.name);
   return (
     <>
       <Problem text={all.problem.value} />
       <Claims all={all} page={page} />
       {mayRead() && <Leases all={all} />}
-      {all.releasing.value && <Release {...all.releasing.value} onClose={close} />}
+      {releasing && <Release holder={releasing.holder} one={listed ?? releasing.one} onClose={close} />}
       {all.revoking.value && <RevokeLease lease={all.revoking.value} onClose={close} />}
     </>
   );

@@ -1,4 +1,4 @@
-/** The Log tab: the entries of this node's Raft log. */
+/** The Log tab: the applied entries of this node's Raft log, which never change. */
 
 import { signal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
@@ -23,7 +23,6 @@ interface Line {
   /** The last index of the line. Consecutive internal entries share one line. */
   until: number;
   term: number;
-  isCommitted: boolean;
   type: string;
   key: string;
   value: string;
@@ -43,7 +42,6 @@ function lineOf(node: Node): Line {
     index: Number(raw(node, "index")),
     until: Number(raw(node, "index")),
     term: Number(raw(node, "term")),
-    isCommitted: raw(node, "committed") === "true",
     type: isChange ? (JSON.parse(raw(command, "type")) as string) : membership ? "members" : INTERNAL,
     key: isChange ? (JSON.parse(raw(command, "key")) as string) : "",
     value: value === "null" ? "" : value.length > LONG ? `${value.slice(0, LONG)}…` : value,
@@ -56,7 +54,7 @@ export function folded(lines: Line[]): Line[] {
   for (const line of lines) {
     const last = found.at(-1);
     const joins = last?.type === INTERNAL && line.type === INTERNAL && last.term === line.term;
-    if (joins && last.isCommitted === line.isCommitted) last.index = line.index;
+    if (joins) last.index = line.index;
     else found.push({ ...line });
   }
   return found;
@@ -105,12 +103,6 @@ export function Log() {
     void pages.load(last + 1);
   };
   useEffect(refresh, []);
-  const committed = own.value?.commitIndex ?? 0;
-  // An entry that was not committed when it was read has since been committed or replaced.
-  const isDecided = pages.lines.value?.some((line) => !line.isCommitted && line.index <= committed);
-  useEffect(() => {
-    if (isDecided) refresh();
-  }, [isDecided]);
   const lines = pages.lines.value;
   if (!lines) return <p class="empty">{pages.problem.value || "Loading…"}</p>;
   const newer = last - (lines[0]?.index ?? 0);
@@ -137,13 +129,10 @@ export function Log() {
           </thead>
           <tbody>
             {folded(lines).map((line, at) => (
-              <tr key={`${line.index} ${at}`} class={line.isCommitted ? undefined : "open"}>
+              <tr key={`${line.index} ${at}`}>
                 <td>{line.until > line.index ? `${line.index}–${line.until}` : line.index}</td>
                 <td>{line.term}</td>
-                <td>
-                  {line.type}
-                  {!line.isCommitted && ", not committed yet"}
-                </td>
+                <td>{line.type}</td>
                 <td>
                   <bdi>{visible(line.key)}</bdi>
                 </td>

@@ -12,10 +12,19 @@ from tests.support.browser import clear_requests
 from tests.support.processes.nodes import PodCluster
 
 TIMEOUT_MS_MIN = 1500
+_LEADERS_BANDS = """
+const bands = [...document.querySelectorAll(".band.leader")];
+return bands.map((band) => band.getBoundingClientRect().toJSON());
+"""
 
 
 def steps(page: ConsolePage) -> list[str]:
     return [" ".join(step.text.split()) for step in page.all(".steps li")]
+
+
+def leaders_bands(page: ConsolePage) -> list[dict[str, float]]:
+    """Return the rectangles of the last two leaders' bands, in the order of time."""
+    return sorted(page.browser.execute_script(_LEADERS_BANDS), key=lambda band: band["x"])[-2:]
 
 
 @pytest.mark.long
@@ -39,6 +48,8 @@ def test_a_failure_precedes_its_election_by_a_timeout(page: ConsolePage, tmp_pat
 
         page.open("raft", tab="elections")
         page.sees("kv-2 stopped responding")
+        old, new = leaders_bands(page)
+        assert old["x"] + old["width"] + 1 < new["x"], "a gap follows the failed leader"
         story = steps(page)
         failure = next(at for at, step in enumerate(story) if "stopped responding" in step)
         assert "timed out" in story[failure + 1]
