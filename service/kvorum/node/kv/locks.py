@@ -709,9 +709,11 @@ class LockService:
                 raise await self._taken_error(name)
         loop, why = asyncio.get_running_loop(), _GONE_AT_ONCE
         deadline_s = loop.time() + wait_s
+        # A write that was applied during this request has made the node catch up, as a read would.
+        is_current = type(outcome) is not Repeated
         with self._queues.waiting(self._range(name)):
             while True:
-                entry, before = await self._find(name, lease)
+                entry, before = await self._find(name, lease, is_current=is_current)
                 if entry is None:
                     raise Conflict(f"the queue entry of lease {lease} for {name!r} is gone: {why}")
                 left_s = deadline_s - loop.time()
@@ -724,7 +726,7 @@ class LockService:
                 if renewal is not None:
                     pause_s = min(pause_s, await renewal.renew_if_due())
                 await wait_for_delete(self._store, before, entry.revision, pause_s)
-                why = "it was released, or the lease expired or was revoked"
+                why, is_current = "it was released, or the lease expired or was revoked", False
 
     async def acquire_with_new_lease(
         self,
@@ -903,9 +905,15 @@ class LockService:
         # Only the key is compared with an earlier request, which may be this one's withdrawal.
         return self._store.write(request_id, free, (PutOp(key, value, lease),), is_derived=True)
 
-    async def _find(self, name: str, lease: str) -> tuple[QueueEntry | None, bytes | None]:
-        """Return a lease's entry in a lock's queue and its predecessor's key. Each may be None."""
-        found = await self._queues.read_linearizable(self._store, self._range(name))
+    async def _find(
+        self, name: str, lease: str, *, is_current: bool = False
+    ) -> tuple[QueueEntry | None, bytes | None]:
+        """Return a lease's entry in a lock's queue and its predecessor's key. Each may be None.
+
+        This contacts the leader, unless the caller knows that the local state ``is_current``.
+        """
+        read = self._queues.read_local if is_current else self._queues.read_linearizable
+        found = await read(self._store, self._range(name))
         place = found.place(self._key(name, lease))
         if place is None:
             return None, None

@@ -5,6 +5,7 @@ from asyncio import Future
 from collections.abc import Awaitable, Callable, Sequence
 from random import Random
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -515,6 +516,17 @@ async def test_a_retry_uses_the_same_lease(service: FakeService) -> None:
     again = await acquire(service)
     assert (again.lease, again.token) == (claim.lease, claim.token)
     assert service.machine.lease_count == 2
+
+
+async def test_only_a_retry_needs_a_read_index(
+    service: FakeService, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    catch_up = Mock(wraps=service.catch_up)
+    monkeypatch.setattr(service, "catch_up", catch_up)
+    assert (await acquire(service)).is_held
+    assert catch_up.call_count == 0
+    assert (await acquire(service)).is_held
+    assert catch_up.call_count == 1
 
 
 async def test_the_lease_is_revoked_if_the_lock_is_taken(service: FakeService) -> None:
