@@ -1,5 +1,6 @@
 """Work that is withdrawn early shares a thread, and all other work runs exactly once."""
 
+import os
 import threading
 from collections.abc import Iterator
 from functools import partial
@@ -19,8 +20,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> Iterator[VirtualClock]:
 
 class Work:
     def __init__(self) -> None:
-        self.closed = threading.Event()
-        self.spares = SpareThreads(self.closed)
+        self.spares = SpareThreads()
         self.names: list[str] = []
 
     def start(self, name: str) -> Background:
@@ -62,21 +62,34 @@ def test_a_thread_that_has_exited_gets_no_work(clock: VirtualClock) -> None:
     assert work.names == ["later"]
 
 
-def test_closing_ends_an_idle_thread_at_once(clock: VirtualClock) -> None:
+def test_an_idle_thread_that_is_dismissed_exits_at_once(clock: VirtualClock) -> None:
     work = Work()
     work.start("stopped").stop()
-    work.closed.set()
+    work.spares.dismiss()
     assert clock.wait_for_other_threads(DELAY_S / 100)
+
+
+@pytest.mark.filterwarnings("ignore:This process .* is multi-threaded")  # Other tests' threads.
+def test_only_threads_with_work_outlive_a_fork(clock: VirtualClock) -> None:
+    work = Work()
+    work.start("kept")
+    work.start("stopped").stop()
+    if not (child := os.fork()):
+        os._exit(0)
+    os.waitpid(child, 0)
+    assert len(clock.threads) == 1
+    assert clock.wait_for_other_threads(2 * DELAY_S)
+    assert work.names == ["kept"]
 
 
 @pytest.mark.parametrize("wakes_first", [True, False])
 def test_work_runs_only_if_accepted_by_a_thread_that_is_waking(wakes_first: bool) -> None:
-    sleeper, closed, runs = _Sleeper(), threading.Event(), []
-    closed.set()
+    sleeper, runs = _Sleeper(), []
+    sleeper.alarm.set()
 
     class Jobs(list):
         def append(self, job: object) -> None:
-            steps = [partial(sleeper.run, closed), partial(super().append, job)]
+            steps = [sleeper.run, partial(super().append, job)]
             for step in steps if wakes_first else reversed(steps):
                 step()
 

@@ -119,7 +119,7 @@ class _State:
         self.pools = {0: new_pool()}
         self.adapter: HttpxAdapter | None = None  # Created on first use.
         self.closed = threading.Event()
-        self.spare_threads = SpareThreads(self.closed)
+        self.spare_threads = SpareThreads()
         self.dependants: WeakSet[Closable] = WeakSet()
         self.cleanups = Cleanups()
         self.entry_owners = EntryOwners()
@@ -161,6 +161,7 @@ class _State:
             dependants = tuple(self.dependants)
         with ExitStack() as closings:  # An error in one does not skip the others.
             closings.callback(self._close_connections)
+            closings.callback(self.spare_threads.dismiss)
             for dependant in dependants:
                 closings.callback(dependant.close)
 
