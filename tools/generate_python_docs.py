@@ -84,7 +84,7 @@ CLASSES: dict[str, type] = {
     "BackupHead": feeds.BackupHead,
 }
 
-_INTERNAL = {"TypedDictionary", "Leased", "Page", "many", "many_of", "wire_operation"}
+_INTERNAL = {"TypedDictionary", "Leased", "Page", "many", "many_of"}
 _INTERNAL_METHODS = {("Changeset", "run")}
 """Names without a leading underscore that only the client itself uses."""
 

@@ -10,6 +10,7 @@ import re
 from base64 import b64decode, b64encode
 from collections.abc import Callable, Mapping
 from datetime import timedelta
+from types import NoneType
 from typing import Any, overload
 from urllib.parse import quote, urlencode
 
@@ -210,6 +211,8 @@ def from_json[T](text: bytes | str, shape: type[T]) -> T:
 RAW_TYPE = "application/octet-stream"
 
 _BYTES = (bytes, bytearray, memoryview)
+_SCALARS = frozenset((str, int, bool, NoneType, Raw))
+"""The types for which msgspec produces the same text as ``json``, in a tenth of the time."""
 encode = msgspec.json.Encoder().encode
 _check = msgspec.json.Decoder(Raw).decode
 
@@ -265,10 +268,8 @@ def json_text(value: object, advice: str = "only JSON values are allowed here") 
 
     Raises ``InvalidRequest``, with ``advice`` appended, if the value cannot be encoded.
     """
-    if isinstance(value, Raw):
-        return bytes(value)
     try:
-        return encode(value) if type(value) is str else dumps(value).encode()  # The same text.
+        return encode(value) if type(value) in _SCALARS else dumps(value).encode()
     except (TypeError, ValueError, RecursionError) as error:
         raise_interruption(error)
         raise InvalidRequest(f"the value cannot be encoded as JSON: {error}; {advice}") from error
@@ -279,8 +280,8 @@ def value_fields(value: object, content_type: str = "") -> dict[str, object]:
 
     Bytes with the content type ``application/json`` are validated and sent unchanged.
     """
-    if not isinstance(value, _BYTES):
-        if content_type not in ("", JSON_TYPE):
+    if type(value) in _SCALARS or not isinstance(value, _BYTES):
+        if content_type and content_type != JSON_TYPE:
             raise InvalidRequest(f"a value of content type {content_type} must be given as bytes")
         return {"value": Raw(json_text(value, "pass bytes to store other data"))}
     if content_type == JSON_TYPE:
@@ -304,13 +305,18 @@ def checked_json(text: bytes) -> bytes:
     return text
 
 
-def lifetime_fields(ttl_s: Duration | None, lease: Leased | str) -> dict[str, object]:
-    """Return the ``ttlSeconds`` or ``lease`` field of a put, if any."""
+def put_fields(
+    value: object, content_type: str, ttl_s: Duration | None, lease: Leased | str
+) -> dict[str, object]:
+    """Return the request fields of a put: its value, and its ``lease`` or ``ttlSeconds``."""
+    fields = value_fields(value, content_type)
     if ttl_s is not None and lease:
         raise InvalidRequest("a key can have a lease or a TTL, but not both")
     if lease:
-        return {"lease": lease if isinstance(lease, str) else lease.id}
-    return {} if ttl_s is None else {"ttlSeconds": to_seconds(ttl_s)}
+        fields["lease"] = lease if isinstance(lease, str) else lease.id
+    elif ttl_s is not None:
+        fields["ttlSeconds"] = to_seconds(ttl_s)
+    return fields
 
 
 def selector(

@@ -21,14 +21,14 @@ from decimal import Context, Decimal
 from math import isfinite
 from typing import NoReturn, cast
 
-from msgspec import Raw
+from msgspec import Raw, Struct, field
 
 from kvorum.client.errors import InvalidRequest
 from kvorum.client.model import Duration, Leased
 from kvorum.client.request import (
     explicit_selector,
     json_text,
-    lifetime_fields,
+    put_fields,
     selector,
     value_fields,
     without_bytes,
@@ -169,35 +169,32 @@ def keys(
     return Subjects(selector(prefix=prefix, start=start, end=end))
 
 
-@dataclass(frozen=True, slots=True)
-class Operation:
+class Operation(Struct, frozen=True):
     """An operation in a transaction or batch."""
 
-    fields: Mapping[str, object]
+    fields: Mapping[str, object]  # Each kind renames this, and so encodes as the API expects it.
 
 
-class Write(Operation):
+class Write(Operation, frozen=True):
     """An operation that modifies keys."""
 
-    __slots__ = ()
 
-
-class Put(Write):
+class Put(Write, frozen=True):
     """An operation that sets one key. Build one with :func:`put`."""
 
-    __slots__ = ()
+    fields: Mapping[str, object] = field(name="put")
 
 
-class Delete(Write):
+class Delete(Write, frozen=True):
     """An operation that deletes keys. Build one with :func:`delete` or :func:`delete_range`."""
 
-    __slots__ = ()
+    fields: Mapping[str, object] = field(name="delete")
 
 
-class Get(Operation):
+class Get(Operation, frozen=True):
     """An operation that reads keys. Build one with :func:`get` or :func:`get_range`."""
 
-    __slots__ = ()
+    fields: Mapping[str, object] = field(name="get")
 
 
 _HOW = {
@@ -217,8 +214,9 @@ def put(
     lease: Leased | str = "",
 ) -> Put:
     """Build an operation that sets ``key``. The arguments are those of ``Client.put``."""
-    fields = value_fields(value, content_type)
-    return Put({"key": without_bytes(key, "key"), **fields, **lifetime_fields(ttl_s, lease)})
+    fields = put_fields(value, content_type, ttl_s, lease)
+    fields["key"] = key if type(key) is str else without_bytes(key, "key")
+    return Put(fields)
 
 
 def delete(key: str) -> Delete:
@@ -259,13 +257,6 @@ def get_range(
     """
     fields: dict[str, object] = dict(selector(prefix=prefix, start=start, end=end))
     return Get(fields if limit is None else {**fields, "limit": limit})
-
-
-def wire_operation(operation: Operation) -> Mapping[str, object]:
-    """Return the JSON form of an operation."""
-    if isinstance(operation, Put):
-        return {"put": operation.fields}
-    return {"delete" if isinstance(operation, Delete) else "get": operation.fields}
 
 
 def many[P: Comparison | Operation](given: P | Iterable[P]) -> tuple[P, ...]:

@@ -148,7 +148,7 @@ def test_a_signal_during_the_encoding_of_a_value_is_not_taken_for_an_invalid_val
     signal.signal(signal.SIGUSR1, Alarm(ValueError))
     monkeypatch.setattr(request, "dumps", send_signal)
     with pytest.raises(ValueError, match=r"^timed out$"):
-        request.json_text(1)
+        request.json_text([1])
 
 
 def test_a_signal_during_a_token_renewal_reaches_the_caller() -> None:

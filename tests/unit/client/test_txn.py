@@ -23,7 +23,6 @@ from kvorum.client.txn import (
     many,
     many_of,
     put,
-    wire_operation,
 )
 from kvorum.client.wire import calls
 
@@ -75,7 +74,7 @@ def test_comparisons_cannot_be_joined_by_accident() -> None:
     ],
 )
 def test_operations(operation: Any, fields: dict[str, Any]) -> None:
-    assert wire_operation(operation) == fields
+    assert msgspec.to_builtins(operation) == fields
 
 
 @pytest.mark.parametrize(

@@ -51,15 +51,14 @@ from kvorum.client.request import (
     explicit_selector,
     flag,
     json_text,
-    lifetime_fields,
+    put_fields,
     quoted,
     selector,
     to_seconds,
     to_text,
-    value_fields,
     write_id,
 )
-from kvorum.client.txn import Comparison, Get, Operation, Write, many_of, wire_operation
+from kvorum.client.txn import Comparison, Get, Operation, Write, many_of
 from kvorum.client.wire.key_pages import PAGE_HEADERS, read_page
 from kvorum.schemas.lock_keys import Kind, QueueName
 
@@ -193,7 +192,7 @@ def put(
         "POST",
         key_path(key),
         _read_written(key, previous=previous),
-        value_fields(value, content_type) | lifetime_fields(ttl_s, lease),
+        put_fields(value, content_type, ttl_s, lease),
         query=flag("previous", previous),
         headers=_conditions(if_revision, if_absent),
         is_joinable=not previous,
@@ -324,10 +323,17 @@ class _OpResult(Struct):
     deleted: int = 0
 
 
+class _NamedResult(Struct, gc=False):
+    """The result of an operation, under its name. That of a put has no fields."""
+
+    get: _OpResult | None = None
+    delete: _OpResult | None = None
+
+
 class _Txn(Struct, rename="camel"):
     succeeded: bool
     revision: int
-    results: tuple[dict[str, _OpResult], ...] | None = None
+    results: tuple[_NamedResult, ...] | None = None
     request_id: str = ""
 
 
@@ -411,23 +417,14 @@ def txn(
     conditions = many_of(Comparison, when)
     fields = {
         "compare": [_without_defaults(condition.fields, op="=") for condition in conditions],
-        "then": [wire_operation(operation) for operation in if_true],
-        "else": [wire_operation(operation) for operation in if_false],
+        "then": if_true,
+        "else": if_false,
     }
     body = {name: items for name, items in fields.items() if items}
 
     def read(response: Response) -> TxnResult:
         parsed = decoded(response, _Txn)
-        if parsed.results is None:
-            results: tuple[OpResult, ...] = _UnavailableResults()
-        else:
-            results = tuple(
-                [_PUT_RESULT if "put" in one else _op_result(one) for one in parsed.results]
-            )
-            branch = if_true if parsed.succeeded else if_false
-            pairs = zip(branch, results, strict=False)
-            if any(result.more and _is_unlimited(operation) for operation, result in pairs):
-                results = _CutResults()
+        results = _results_of(if_true if parsed.succeeded else if_false, parsed.results)
         return TxnResult(
             parsed.succeeded, parsed.revision, parsed.request_id, results, response.is_replay
         )
@@ -435,13 +432,24 @@ def txn(
     return write_call("txn", "POST", "/txn", read, body, request_id=request_id)
 
 
-def _op_result(result: dict[str, _OpResult]) -> OpResult:
-    parsed = next(iter(result.values()), _OpResult())
-    return OpResult(tuple(item.item() for item in parsed.items), parsed.more, parsed.deleted)
+def _results_of(
+    branch: tuple[Operation, ...], parsed: tuple[_NamedResult, ...] | None
+) -> tuple[OpResult, ...]:
+    if parsed is None:
+        return _UnavailableResults()
+    results = [_PUT_RESULT] * len(parsed)
+    for position, named in enumerate(parsed):
+        if (found := named.get or named.delete) is None:
+            continue
+        if found.more and any(map(_is_unlimited, branch[position : position + 1])):
+            return _CutResults()
+        items = tuple([item.item() for item in found.items])
+        results[position] = OpResult(items, found.more, found.deleted)
+    return tuple(results)
 
 
 def batch(operations: Write | Iterable[Write], *, request_id: str = "") -> Call[BatchResult]:
-    body = {"operations": [wire_operation(operation) for operation in many_of(Write, operations)]}
+    body = {"operations": many_of(Write, operations)}
 
     def read(response: Response) -> BatchResult:
         parsed = decoded(response, _Batch)
