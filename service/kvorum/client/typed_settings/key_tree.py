@@ -38,13 +38,20 @@ def parse(item: KeyValue) -> Stored:
     return Stored(item.raw, item.raw)
 
 
-def nest(prefix: str, values: Mapping[KeyPath, Stored], *, is_exact: bool) -> dict[str, Any]:
+def nest(
+    prefix: str,
+    values: Mapping[KeyPath, Stored],
+    *,
+    is_exact: bool,
+    root: dict[str, Any] | None = None,
+) -> dict[str, Any]:
     """Build new nested dictionaries. A key overrides that field of its parent's JSON object.
 
     Each dictionary lists its keys by name, and then its folders by their least depth and name.
     A parent that is null is an empty section. Any other value raises ``TypeMismatch``.
+    ``root`` becomes the result. It may already have the keys that are in no folder.
     """
-    folders: dict[KeyPath, dict[str, Any]] = {(): {}}
+    folders: dict[KeyPath, dict[str, Any]] = {(): root or {}}
     for path in sorted(sorted(values), key=len):  # Parents come first.
         if (folder := path[:-1]) not in folders:
             _add_folders(prefix, folders, path)

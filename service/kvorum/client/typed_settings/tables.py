@@ -6,10 +6,10 @@ and copies the others. What an entry is prepared as depends on who validates it:
 
 - For msgspec, it is the finished value, but only if no code of the application builds it.
 - For pydantic, it is the model's input. The model still validates all of it.
-- Without a type, it is the stored value.
 
 Everything outside the tables is built anew, so all of the application's validators run each time.
-Two results share only immutable values, apart from the stored ones of a mirror without a type.
+Two results share only immutable values. A mirror without a type has no tables. It copies the keys
+that are in no folder, and its results share the stored values.
 
 A table is only a shortcut. If an entry is invalid or has a warning, or if anything looks at the
 table's members, as the wording of an error does, the table is matched from its keys as usual.
@@ -58,25 +58,30 @@ class Tables:
         self._rest: dict[KeyPath, Stored] = {}
         self._tables: dict[KeyPath, _Table] = {}
         self._root: Shape | None = None
+        self._top: dict[str, object] = {}  # Without a type: the keys in no folder, by name.
 
     def copy(self) -> Tables:
         other = Tables(self._prefix, self.kind, self.changed)
         other._rest = self._rest.copy()
         other._tables = {folder: table.copy() for folder, table in self._tables.items()}
         other._root = self._root
+        other._top = self._top.copy()
         return other
 
     def nest(self, values: Mapping[KeyPath, Stored]) -> Any:
         """Nest all ``values``, with a :class:`Deferred` for each table. Raises ``TypeMismatch``."""
+        if self.kind is None:
+            self._take_untyped_changes(values)
+            return nest(self._prefix, self._rest, is_exact=False, root=self._top.copy())
         self._take_changes(values)
         try:
             return self._with_tables(values)
         except TypeMismatch:  # Of several such keys, the first in the whole tree is reported.
-            return nest(self._prefix, values, is_exact=self.kind is not None)
+            return nest(self._prefix, values, is_exact=True)
 
     def _with_tables(self, values: Mapping[KeyPath, Stored]) -> Any:
         if (root := self._tables.get(())) is not None:
-            return root.untyped() if self.kind is None else root.nested()
+            return root.nested()
         rest, tables = self._rest.copy(), {}
         for folder, table in self._tables.items():
             if any(folder[: depth + 1] in values for depth in range(len(folder))):
@@ -89,16 +94,35 @@ class Tables:
             _descend(tree, folder[:-1])[folder[-1]] = table
         return tree
 
+    def _take_untyped_changes(self, values: Mapping[KeyPath, Stored]) -> None:
+        top, is_sorted = self._top, True
+        for path in self.changed:
+            stored = values.get(path)
+            if len(path) > 1:
+                self._set_rest(path, stored)
+            elif stored is None:
+                top.pop(path[0], None)
+            else:
+                is_sorted &= path[0] in top
+                top[path[0]] = stored.plain
+        if not is_sorted:
+            self._top = {name: top[name] for name in sorted(top)}
+        self.changed = {}
+
+    def _set_rest(self, path: KeyPath, stored: Stored | None) -> None:
+        if stored is None:
+            self._rest.pop(path, None)
+        else:
+            self._rest[path] = stored
+
     def _take_changes(self, values: Mapping[KeyPath, Stored]) -> None:
         changes: defaultdict[KeyPath, list[KeyPath]] = defaultdict(list)
         table_of = cache(self._table_of)
         for path in self.changed:
             if (folder := table_of(path[:-1])) is not None:
                 changes[folder].append(path)
-            elif path in values:
-                self._rest[path] = values[path]
             else:
-                self._rest.pop(path, None)
+                self._set_rest(path, values.get(path))
         for folder, paths in changes.items():
             table = self._tables.setdefault(folder, _Table(self._prefix, folder))
             table.update(paths, values)
@@ -108,8 +132,6 @@ class Tables:
 
     def _table_of(self, folder: KeyPath) -> KeyPath | None:
         """Return the table that has a folder's keys. Only the exact names of fields lead to one."""
-        if self.kind is None:
-            return ()
         shape = self._root = self._root or Shape([self.kind], Context())
         for depth, name in enumerate((*folder, None)):
             if "is_table" not in shape.validators:
@@ -191,17 +213,10 @@ class _Table(Deferred):
         for by_name in (self._keys, self._depths, self._entries, self._stale):
             by_name.pop(name, None)
 
-    def _nest(self, names: Iterable[str] | None, *, is_exact: bool = True) -> dict[str, Any]:
+    def _nest(self, names: Iterable[str] | None) -> dict[str, Any]:
         if not (values := self.values(names)):
             return {}
-        return _descend(nest(self._prefix, values, is_exact=is_exact), self._folder)
-
-    def untyped(self) -> dict[str, Any]:
-        """Return the stored values. Each result gets new dictionaries for the folders."""
-        self._entries |= self._nest(self._stale, is_exact=False)
-        keys, depths = self._keys, self._depths
-        self._stale = {n: None for n in self._stale if len(keys[n]) > 1 or depths[n] > 1}
-        return self._entries.copy()
+        return _descend(nest(self._prefix, values, is_exact=True), self._folder)
 
     def nested(self) -> Self:
         """Nest the keys of the stale entries, for :meth:`node`. Raises ``TypeMismatch``."""
