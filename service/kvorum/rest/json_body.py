@@ -92,11 +92,14 @@ def _decode(body: bytes, body_type: type[RequestBody]) -> Any:
         decoded = decode(body)
     except msgspec.ValidationError as error:
         raise InvalidRequest(_describe_mismatch(body, body_type, str(error))) from error
+    encoded = encode_json(decoded)
+    if encoded == body:  # As the Python client sends it.
+        return decoded
     # The decoder keeps the last of two fields with the same name, so encoding the result yields
     # fewer quotes. Explicit defaults do that too, and quotes sent as \u0022 could hide it. Only
     # in these cases is the slow check needed.
     has_escaped_quotes = b"\\" in body and rb"\u0022" in body  # The first test is much faster.
-    if has_escaped_quotes or body.count(b'"') != encode_json(decoded).count(b'"'):
+    if has_escaped_quotes or body.count(b'"') != encoded.count(b'"'):
         duplicate = _find_duplicate(_decode_pairs(body.decode()), "")
         if duplicate:
             raise InvalidRequest(f"{duplicate} is given twice; give it once")
