@@ -10,12 +10,14 @@ An exception's class does not show where it came from, so this module reads its 
 - A signal handler is a function that is installed as one, or that was called as Python calls a
   handler: with a signal number, followed by the calling frame.
 - gevent raises a timer's exception where the greenlet has switched to another. It raises two
-  network failures there too: a socket's timeout, which has a fixed text, and ``EBADF`` for a socket
-  that another greenlet has closed.
+  network failures there too: ``EBADF`` for a socket that another greenlet has closed, and a
+  socket's timeout. The client's sockets time out with their own class (:func:`run_with_timer`).
+  Those of the application, as in its httpx transport, are recognized only by their fixed text.
 """
 
 import signal
-from collections.abc import Iterator
+import sys
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from errno import EBADF
 from functools import partial
@@ -34,6 +36,19 @@ _SOCKET_TIMEOUTS = (
 
 class Aborted(Exception):
     """Stands for its cause, such as a ``SystemExit``, so that background work can handle it."""
+
+
+class _SocketTimeout(TimeoutError):
+    """The timeout of one of the client's sockets under gevent."""
+
+
+def run_with_timer[T](timeout_s: float | None, operation: Callable[..., T], *arguments: Any) -> T:
+    """Call a method of a gevent socket that has this timeout.
+
+    This timer starts before the socket's, and fires in its place. Any other is the application's.
+    """
+    with sys.modules["gevent"].Timeout(timeout_s, _SocketTimeout("timed out")):
+        return operation(*arguments)
 
 
 def is_clean_exit(error: BaseException | None) -> bool:
@@ -112,8 +127,12 @@ def _is_from_gevent_timer(error: BaseException) -> bool:
     """Recognize ``gevent.Timeout(seconds, error)`` with an ``OSError``, such as a timeout."""
     if not (isinstance(error, OSError) and is_thrown_by_gevent(error)):
         return False
-    was_waiting = _frames(error)[-1].f_code.co_name.endswith("switch")
-    return was_waiting and error.errno != EBADF and str(error) not in _SOCKET_TIMEOUTS
+    codes = [frame.f_code for frame in _frames(error)]
+    if not codes[-1].co_name.endswith("switch") or error.errno == EBADF:
+        return False
+    if run_with_timer.__code__ in codes:
+        return not isinstance(error, _SocketTimeout)
+    return str(error) not in _SOCKET_TIMEOUTS
 
 
 def _frames(error: BaseException) -> list[FrameType]:

@@ -24,7 +24,7 @@ def job(leadership):
 with Client(url) as client:
     with client.lock(name), client.watch(name) as changes:
         for wait in (client.lock(name).acquire, changes.__next__):
-            with suppress(TimeoutError), gevent.Timeout(0.1, TimeoutError):
+            with suppress(TimeoutError), gevent.Timeout(0.1, TimeoutError("timed out")):
                 wait()
             print("timed out")
     with client.leader_job(name, job):

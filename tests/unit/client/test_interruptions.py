@@ -5,6 +5,7 @@ import inspect
 import signal
 import socket
 from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from functools import partial
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -14,7 +15,7 @@ import gevent.socket
 import pytest
 
 from kvorum.client import Client, request
-from kvorum.client.interruptions import is_from_signal_handler, raise_interruption
+from kvorum.client.interruptions import is_from_signal_handler, raise_interruption, run_with_timer
 from kvorum.client.sync import pool
 from kvorum.client.sync.gevent_dns import ClientResolver
 from kvorum.util import dns
@@ -125,6 +126,19 @@ def test_a_gevent_timer_reaches_the_caller(
     with pytest.raises(type(error)) as raised, gevent.Timeout(0.001, error):
         silent_gevent_socket.recv(1)
     with pytest.raises(type(error)):
+        raise_interruption(raised.value)
+
+
+@pytest.mark.parametrize(("timer_s", "socket_s"), [(0.001, 60), (0.01, 0.01), (60, 0.001)])
+def test_the_first_timer_decides_whose_timeout_it_is(
+    silent_gevent_socket: socket.socket, timer_s: float, socket_s: float
+) -> None:
+    error = TimeoutError("timed out")
+    silent_gevent_socket.settimeout(socket_s)
+    with pytest.raises(TimeoutError) as raised, gevent.Timeout(timer_s, error):
+        run_with_timer(socket_s, silent_gevent_socket.recv, 1)
+    assert (raised.value is error) == (timer_s <= socket_s)
+    with pytest.raises(TimeoutError) if timer_s <= socket_s else nullcontext():
         raise_interruption(raised.value)
 
 

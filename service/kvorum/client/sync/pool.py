@@ -9,13 +9,15 @@ import threading
 import weakref
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from kvorum.client.errors import UnexpectedAnswer
-from kvorum.client.interruptions import raise_interruption
+from kvorum.client.interruptions import raise_interruption, run_with_timer
 from kvorum.client.request import Call, Query, Response
 from kvorum.client.sync.open_stream import OpenStream
+from kvorum.client.sync.runtime import is_cooperative
 from kvorum.client.wire import http
 from kvorum.client.wire.cluster_tag import KnownCluster
 from kvorum.client.wire.dialing import DialPlan
@@ -280,7 +282,7 @@ class ConnectionPool:
         connection = socket.socket(family)
         try:
             connection.settimeout(_time_left_s(connect_s, deadline_s))
-            connection.connect(address)
+            _wait(connection, connection.connect, address)
             if self._socket_file is None:
                 connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             if origin.is_tls:
@@ -298,7 +300,8 @@ class ConnectionPool:
     ) -> socket.socket:
         assert self._tls is not None, "an https endpoint has a TLS context"
         connection.settimeout(within_s)
-        return self._tls.wrap_socket(connection, server_hostname=origin.host.removesuffix("."))
+        wrap = partial(self._tls.wrap_socket, server_hostname=origin.host.removesuffix("."))
+        return _wait(connection, wrap, connection)
 
     def _use(self, connection: socket.socket) -> None:
         self._busy.add(connection)
@@ -349,7 +352,7 @@ class _Stream(OpenStream):
         try:
             self._is_reading = True
             while not (part := self._reader.take_body()) and not self._reader.is_complete:
-                if data := self._connection.recv(_READ_BYTES):
+                if data := _wait(self._connection, self._connection.recv, _READ_BYTES):
                     self._reader.take(data)
                 else:
                     self._reader.end()
@@ -398,6 +401,13 @@ def _set_timeout(connection: socket.socket, left_s: float) -> None:
         connection.settimeout(left_s * 1.005)
 
 
+def _wait[A, T](connection: socket.socket, operation: Callable[[A], T], argument: A) -> T:
+    """Run an operation that blocks for at most the timeout of ``connection``."""
+    if is_cooperative("socket"):
+        return run_with_timer(connection.gettimeout(), operation, argument)
+    return operation(argument)
+
+
 def _roundtrip(
     connection: socket.socket, request: bytes, reader: ResponseReader, deadline: Deadline
 ) -> None:
@@ -408,7 +418,7 @@ def _roundtrip(
     """
     send_error: OSError | None = None
     try:
-        connection.sendall(request)
+        _wait(connection, connection.sendall, request)
     except TimeoutError:
         raise
     except OSError as error:
@@ -419,7 +429,7 @@ def _roundtrip(
             if (left_s := deadline.at_s - monotonic()) <= 0:
                 raise TimeoutError
             _set_timeout(connection, left_s)
-            if data := connection.recv(_READ_BYTES):
+            if data := _wait(connection, connection.recv, _READ_BYTES):
                 reader.take(data)
                 deadline.extend(monotonic())
             else:
