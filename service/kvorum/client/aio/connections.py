@@ -17,9 +17,9 @@ from kvorum.client.aio.joining import Joiner
 from kvorum.client.aio.pool import ConnectionPool
 from kvorum.client.aio.runtime import wait_for
 from kvorum.client.coordination.admission import Admission
+from kvorum.client.coordination.entry_owners import EntryOwners
 from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
-    EntryOwners,
     Holder,
     LeaseValidity,
     QueueEntry,

@@ -11,7 +11,8 @@ from kvorum.client.aio.open_stream import OpenStream
 from kvorum.client.aio.runtime import started
 from kvorum.client.coordination.admission import Admission
 from kvorum.client.coordination.clock import lease_clock
-from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow
+from kvorum.client.coordination.entry_owners import EntryOwners
+from kvorum.client.coordination.leasing import CallStep, Flow
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any, Protocol
 from weakref import WeakSet
 
 from kvorum.client.coordination.admission import Admission
+from kvorum.client.coordination.entry_owners import EntryOwners
 from kvorum.client.coordination.leasing import (
     QUEUE_POLL_S,
-    EntryOwners,
     Holder,
     LeaseValidity,
     QueueEntry,

@@ -9,7 +9,8 @@ from msgspec.structs import replace
 
 from kvorum.client.coordination.admission import Admission
 from kvorum.client.coordination.clock import lease_clock
-from kvorum.client.coordination.leasing import CallStep, EntryOwners, Flow
+from kvorum.client.coordination.entry_owners import EntryOwners
+from kvorum.client.coordination.leasing import CallStep, Flow
 from kvorum.client.errors import (
     ClientClosed,
     ClientError,

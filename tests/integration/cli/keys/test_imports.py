@@ -122,4 +122,4 @@ def test_a_program_loads_only_the_features_that_it_uses(
     loaded = modules_of(program, node.url, directory=tmp_path)
     assert not loaded & SLOW
     assert not [name for name in own(loaded) if name.endswith((".claims", ".users"))]
-    assert len(own(loaded)) <= 56
+    assert len(own(loaded)) <= 57
