@@ -96,10 +96,15 @@ class Kvorum(Command, Preparing):
         printed = self.run("export", "-", "--prefix", prefix, "--strip", "--format", "yaml")
         return printed.count(prefix.encode())  # Each value starts with its key.
 
-    async def deploy(self, prefix: str, settings: Mapping[str, str]) -> None:
+    async def deploy(self, prefix: str, settings: Mapping[str, str], *options: str | Path) -> None:
         file = self.file.with_suffix(".json")
         file.write_text(json.dumps(settings), encoding="utf-8")
-        self.run("import", file, "--prefix", prefix, "--replace", "--merge", "--yes")
+        self.run("import", file, "--prefix", prefix, "--replace", "--merge", "--yes", *options)
+
+    def schema_of_strings(self) -> Path:
+        file = self.file.with_suffix(".schema.json")
+        file.write_text('{"additionalProperties": {"type": "string"}}', encoding="utf-8")
+        return file
 
     async def holders(self, prefix: str) -> int:
         return self.run("locks", "list", prefix).count(prefix.encode())

@@ -2,6 +2,7 @@
 
 from collections.abc import Awaitable, Callable
 from contextlib import aclosing
+from pathlib import Path
 from typing import Any
 
 from msgspec import Struct
@@ -208,19 +209,24 @@ async def import_file(driver: Driver, job: Job) -> Call:
     return call
 
 
-async def deploy(driver: Driver, job: Job) -> Call:
+async def deploy(driver: Driver, job: Job, *options: str | Path) -> Call:
     """Merge a file of all keys, in which one value has changed since the last deploy."""
     prefix = job.keys.prefix
     pairs = map(job.pair, range(job.size))
     settings = {key.removeprefix(prefix): value for key, value in pairs}
     changed = next(iter(settings))
-    await driver.deploy(prefix, settings)
+    await driver.deploy(prefix, settings, *options)
 
     async def call(number: int) -> None:
-        await driver.deploy(prefix, settings | {changed: f"v{number}"})
+        await driver.deploy(prefix, settings | {changed: f"v{number}"}, *options)
         expect(driver.client.value(prefix + changed), f"v{number}")
 
     return call
+
+
+async def validated_deploy(driver: Driver, job: Job) -> Call:
+    """Deploy as :func:`deploy` does, and check every value against a JSON Schema."""
+    return await deploy(driver, job, "--schema", driver.schema_of_strings())
 
 
 async def holders(driver: Driver, job: Job) -> Call:

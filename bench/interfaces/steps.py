@@ -122,6 +122,11 @@ ROWS: Sequence[tuple[Feature, Sequence[str], Sequence[int]]] = (
         [2000],
     ),
     (
+        Feature("validated_deploy", "import --schema", "keys", 1, counts_keys=True, has_peer=False),
+        [CLI],
+        [2000],
+    ),
+    (
         Feature("holders", "list of locks", "locks", counts_keys=True, has_peer=False),
         [CLI, REST],
         [200],
