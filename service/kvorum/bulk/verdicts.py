@@ -8,17 +8,15 @@ from kvorum.client.wire.calls import read_call
 from kvorum.schemas.verdicts import Verdict
 
 
-class _Verdicts(Struct):
-    verdicts: list[Verdict]
-
-
-class _Undecoded(Struct):
-    verdicts: list[Raw]
+class _Verdicts[T](Struct):
+    verdicts: list[T]
 
 
 def _verdicts_in(response: Response) -> list[Verdict]:
-    """Decode the verdicts. Most writes have none, and need not spend 3 ms on loading their type."""
-    return decoded(response, _Verdicts).verdicts if decoded(response, _Undecoded).verdicts else []
+    """Decode the verdicts. Most writes have none, and need not spend time on loading their type."""
+    if not decoded(response, _Verdicts[Raw]).verdicts:
+        return []
+    return decoded(response, _Verdicts[Verdict]).verdicts
 
 
 def read_verdicts(
