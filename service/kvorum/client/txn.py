@@ -15,7 +15,6 @@ branch must not write the same key twice.
 """
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
 from datetime import date, timedelta
 from decimal import Context, Decimal
 from math import isfinite
@@ -38,8 +37,7 @@ _PLACES = 400
 """More decimal places than any float has."""
 
 
-@dataclass(frozen=True, slots=True)
-class Comparison:
+class Comparison(Struct, frozen=True):
     """A condition of a transaction. Build one with :func:`key` or :func:`keys`."""
 
     fields: Mapping[str, object]
@@ -51,8 +49,7 @@ class Comparison:
         )
 
 
-@dataclass(frozen=True, slots=True, eq=False)
-class Subject:
+class Subject(Struct, frozen=True, eq=False):
     """A property of a key. Comparing it with a Python operator builds a condition.
 
     The cluster has no ``<=`` and ``>=``, so they are sent as ``<`` and ``>`` with an adjacent
@@ -115,8 +112,7 @@ def _string_before(text: str) -> str:
     return text[:-1] + chr(0xD7FF if last == 0xE000 else last - 1) + "\U0010ffff"  # no surrogates
 
 
-@dataclass(frozen=True, slots=True)
-class Subjects:
+class Subjects(Struct, frozen=True):
     """The comparable properties of a key, or of every key in a range."""
 
     selected: Mapping[str, str]

@@ -33,5 +33,14 @@ BREAKS: tuple[Break, ...] = (
     Break("Imports of INI files with an ambiguous line"),
 )
 
-UNNOTICEABLE: tuple[str, ...] = ()
+_NOW_STRUCTS = ("Comparison", "Delete", "Get", "Operation", "Put", "Subject", "Subjects", "Write")
+"""The parts of a transaction. The manual never calls them dataclasses, and ``==`` is unchanged."""
+
+UNNOTICEABLE: tuple[str, ...] = tuple(
+    f"{module}.{name}{difference}"
+    for module in ("kvorum.client", "kvorum.client.txn")
+    for name in _NOW_STRUCTS
+    for difference in (" is no dataclass", ".__eq__(")
+    if (name, difference) != ("Subject", ".__eq__(")  # It defines its own.
+)
 """The beginnings of differences in the surface that no program of the manual can notice."""
