@@ -167,6 +167,7 @@ def retained_digest(
     previous: Record | None,
     position: tuple[int, int, int],
     attribution: Attribution | None,
+    message_bytes: int,
 ) -> int:
     """Return the contribution of a retained change, which replaced ``previous``, to the state hash.
 
@@ -178,7 +179,7 @@ def retained_digest(
     digest = contents * event_factor(revision, ordinal, time_ms)
     if attribution is not None:
         digest += attribution_digest(revision, attribution.unix_ms, attribution.author)
-    return digest
+    return digest + message_bytes * revision if message_bytes else digest
 
 
 def outcome_digest(outcome: Outcome, index: int) -> int:

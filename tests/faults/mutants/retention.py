@@ -33,7 +33,7 @@ RETENTION_VERDICTS = (
             Edit(
                 RowQueue,
                 "oldest_revisions",
-                "rows[count].revision == last.revision",
+                "self[count].revision == last.revision",
                 "False",
             ),
         ),

@@ -84,6 +84,10 @@ class Attributions:
         "_digest",
         "_digests",
         "_factor",
+        "_found",
+        "_found_end",
+        "_found_first",
+        "_found_number",
         "_revisions",
         "_times_ms",
         "_unix_ms",
@@ -103,6 +107,10 @@ class Attributions:
         self._unix_ms = -1
         self._author = ANONYMOUS
         self._factor = author_factor(ANONYMOUS)
+        # Folders look up one revision after another, so the run that was found last is cached.
+        self._found: Attribution | None = None
+        self._found_number = self._found_first = 0
+        self._found_end = -1  # the first revision of the next run, or -1 if nothing is cached
 
     def digest(self, compacted_revision: int) -> int:
         """Return the hash of the runs, which is part of the state hash."""
@@ -112,9 +120,18 @@ class Attributions:
 
     def find(self, revision: int) -> Attribution | None:
         """Return the time and author of a readable revision, or None if they are not known."""
-        number = bisect_right(self._revisions, revision) - 1
-        unix_ms = 0 if number < 0 else self._times_ms[number]
-        return Attribution(unix_ms, self._authors[number]) if unix_ms else None
+        if self._found_first <= revision < self._found_end:
+            return self._found
+        number, count = self._found_number + 1, len(self._authors)
+        if revision != self._found_end:
+            number = bisect_right(self._revisions, revision) - 1
+        if number < 0:
+            return None
+        unix_ms = self._times_ms[number]
+        self._found = Attribution(unix_ms, self._authors[number]) if unix_ms else None
+        self._found_number, self._found_first = number, revision
+        self._found_end = self._revisions[number + 1] if number + 1 < count else -1
+        return self._found
 
     def message_bytes(self, revision: int) -> int:
         """Return what the message of a readable revision costs in each history that has it."""
@@ -171,6 +188,7 @@ class Attributions:
             del self._times_ms[:first]
             del self._authors[:first]
             del self._digests[:first]
+            self._found_end = -1
 
     def view(self, compacted_revision: int) -> Iterator[Run]:
         """Iterate over the present runs. Later changes do not affect the iterator."""

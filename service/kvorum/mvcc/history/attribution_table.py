@@ -8,7 +8,8 @@ from kvorum.mvcc.format_level import ATTRIBUTION_LEVEL, CHANGESETS_LEVEL
 from kvorum.mvcc.hashing import PRIME, attribution_digest
 from kvorum.mvcc.head import Head
 from kvorum.mvcc.history.attribution import Attributions, Run
-from kvorum.mvcc.history.changesets import LabelRow, Labels, LabelsView, label_digest
+from kvorum.mvcc.history.changesets import Labels, label_digest
+from kvorum.mvcc.history.structs import LabelRow, LabelsView
 from kvorum.mvcc.keys.store_table import compacted_revision_of
 from kvorum.mvcc.table import (
     Count,

@@ -12,13 +12,12 @@ its prefix, so it also records which of its changesets have any: :class:`Partial
 
 from array import array
 from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator
 from typing import Final
 from zlib import crc32
 
-from msgspec import Struct
-
 from kvorum.mvcc.hashing import PRIME, REVISION_FACTOR, combine
+from kvorum.mvcc.history.structs import LabelsView, PartialView
 from kvorum.mvcc.ordered import OrderedKeys
 from kvorum.mvcc.types import Label
 
@@ -28,20 +27,10 @@ TRIMMED_MAX: Final = 1024
 
 UNLABELLED: Final = Label()
 
-type LabelRow = tuple[int, Label]
-"""A revision and its label."""
-
 
 def label_digest(revision: int, label: Label) -> int:
     """Return the contribution of a revision's label to the state hash."""
     return (crc32(label.message.encode()) + 1) * (revision * REVISION_FACTOR + label.changeset)
-
-
-class LabelsView(Struct, frozen=True):
-    """A point-in-time view of labels, with their hash. ``rows`` can be read once."""
-
-    rows: Iterable[LabelRow] = ()
-    digest: int = 0
 
 
 class Labels:
@@ -135,14 +124,6 @@ class Labels:
         return LabelsView(rows, self.digest(oldest))
 
 
-class PartialView(Struct, frozen=True):
-    """A copy of :class:`PartialChangesets`, with their hash."""
-
-    until: int = 0
-    numbers: Sequence[int] = ()
-    digest: int = 0
-
-
 def partial_digest(until: int, total: int) -> int:
     """Return the hash of partial changesets whose numbers add up to ``total``, or 0 for none."""
     return combine(until, total % PRIME)
@@ -177,7 +158,7 @@ class PartialChangesets:
 
     def drop(self, oldest: int) -> None:
         """Discard the changesets up to ``oldest``, whose start has left the history."""
-        if count := bisect_right(self._numbers, oldest):
+        if self._numbers and (count := bisect_right(self._numbers, oldest)):
             self._total -= sum(self._numbers[:count])
             del self._numbers[:count]
 

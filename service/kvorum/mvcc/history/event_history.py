@@ -465,7 +465,7 @@ class EventHistory:
         """Return the size of the revisions after an uncompacted one."""
         if revision >= self.newest:
             return 0
-        segment = self._segments[bisect_right(self._starts, revision + 1) - 1]
+        segment = self._segment_of(revision + 1)
         return self._size - segment.sizes[revision + 1 - segment.start]
 
     def may_have_key_in(self, bounds: list[bytes], after: int) -> bool:
@@ -515,7 +515,7 @@ class EventHistory:
         limit, least = self.compacted_revision, self._size - bytes_max
         if limit >= self.newest:
             return limit
-        first = bisect_right(self._starts, limit + 1) - 1
+        first = self._number_of(limit + 1)
         oldest = self._segments[first]
         if oldest.times[limit + 1 - oldest.start] < oldest_allowed_ms:
             segment = self._last_below(first, _first_time_of, oldest_allowed_ms)
@@ -612,7 +612,15 @@ class EventHistory:
             segment.links[revision, key] = deleted_at
 
     def _segment_of(self, revision: int) -> Segment:
-        return self._segments[bisect_right(self._starts, revision) - 1]
+        return self._segments[self._number_of(revision)]
+
+    def _number_of(self, revision: int) -> int:
+        """Return the position of a revision's segment. Each entry needs the first and the last."""
+        starts = self._starts
+        last = len(starts) - 1
+        if not last or revision >= starts[last]:
+            return last
+        return 0 if revision < starts[1] else bisect_right(starts, revision) - 1
 
     def read(self, after: int, until: int) -> Iterator[tuple[Event, int]]:
         """Iterate over the events and log times of the revisions in (``after``, ``until``].

@@ -1,7 +1,6 @@
 """Reading the shared history in short chunks, each with its size by folder."""
 
 from collections.abc import Container, Generator, Iterator, Sequence
-from itertools import islice
 from operator import attrgetter
 from typing import Final
 
@@ -47,9 +46,9 @@ class Chunk:
         self._unsearched = len(entries)
         self._attributions = attributions
 
-    def revisions(self) -> Iterator[tuple[int, list[Event]]]:
-        for revision, entry in enumerate(self._entries, self.after + 1):
-            yield revision, [entry] if isinstance(entry, Event) else entry
+    def events_of(self, revision: int) -> list[Event]:
+        entry = self._entries[revision - self.after - 1]
+        return entry if isinstance(entry, list) else [entry]
 
     def sizes_after(self, revision: int) -> dict[bytes, int]:
         """Return ``sizes`` without the changes up to ``revision``."""
@@ -87,17 +86,15 @@ class Chunk:
         """Return the sizes by folder from the revision at position ``first`` on."""
         entries, totals = self._entries, self._totals
         sizes: dict[bytes, int] = {}
-        if first or list in map(type, entries):
-            for revision, events in islice(self.revisions(), first, None):
-                message_bytes = self._attributions.message_bytes(revision)
-                for folder, size_bytes in _add_sizes({}, events, message_bytes).items():
+        for position in range(first, len(entries)):
+            entry = entries[position]
+            if isinstance(entry, list):
+                message_bytes = self._attributions.message_bytes(self.after + 1 + position)
+                for folder, size_bytes in _add_sizes({}, entry, message_bytes).items():
                     sizes[folder] = sizes.get(folder, 0) + size_bytes
-            return sizes
-        before = totals[0]
-        for key, total in zip(map(_key_of, entries), totals[1:], strict=False):
-            folder = folder_of(key)
-            sizes[folder] = sizes.get(folder, 0) + total - before
-            before = total
+            else:
+                folder = folder_of(entry.key)
+                sizes[folder] = sizes.get(folder, 0) + totals[position + 1] - totals[position]
         return sizes
 
 

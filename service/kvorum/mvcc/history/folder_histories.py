@@ -32,8 +32,9 @@ from kvorum.mvcc.history.event_history import EVENT_BYTES, EventHistory
 from kvorum.mvcc.history.folder_chunks import Chunk, chunks_of, sole_folder
 from kvorum.mvcc.history.folder_history import FolderHistory
 from kvorum.mvcc.history.folder_places import WITHOUT_HISTORY, NewFolders, spare_places
-from kvorum.mvcc.history.prefix_history import Discards, Sweeper, is_within, start_digest
+from kvorum.mvcc.history.prefix_history import Sweeper, is_within, start_digest
 from kvorum.mvcc.history.size_ranking import SizeRanking
+from kvorum.mvcc.history.structs import Discards
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import KeyRange, Start, StartReason, prefix_range, single_key
 
@@ -410,25 +411,25 @@ class FolderHistories:
     ) -> Iterator[None]:
         """Add a chunk's changes to ``receivers``, and count the outside writes of changesets."""
         step_keys = store.thresholds.step_keys
-        for revision, events in chunk.revisions():
-            label = attributions.labels.find(revision)
-            if not (receivers or label.changeset):
+        counted: dict[bytes, int] = {}  # the last revision that was an outside write, by folder
+        for revision in range(chunk.after + 1, chunk.until + 1):
+            changeset: int = attributions.labels.find(revision).changeset
+            if not (receivers or changeset):
                 continue
             time_ms = store.time_of(revision)
-            first = self.with_start_of(label.changeset) if label.changeset else None
-            seen: set[bytes] = set()
-            for ordinal, event in enumerate(events):
+            first = self.with_start_of(changeset) if changeset else None
+            for ordinal, event in enumerate(chunk.events_of(revision)):
                 folder = folder_of(event.key)
-                if first is not None and folder != first.folder and folder not in seen:
-                    first.started.add_outside_write(label.changeset or revision)
+                if first is not None and folder != first.folder and counted.get(folder) != revision:
+                    counted[folder] = revision
+                    first.started.add_outside_write(changeset or revision)
                 history = receivers.get(folder)
                 if history is not None and revision > history.start.revision:
                     self.size_bytes += history.add_event(event, ordinal, time_ms, attributions)
                     self._oldest_ms = min(self._oldest_ms, time_ms)
-                    if not (ordinal or label.changeset):
+                    if not (ordinal or changeset):
                         first = history
                         first.started.add(revision)
-                seen.add(folder)
                 if (ordinal + 1) % step_keys == 0:
                     yield
 
@@ -506,7 +507,8 @@ class FolderHistories:
 
 
 def _bytes_max_of(stamp: Stamp) -> int:
-    return _NEVER if stamp == UNSTAMPED else stamp.history_bytes_max
+    bytes_max = stamp.history_bytes_max
+    return bytes_max if bytes_max or stamp != UNSTAMPED else _NEVER
 
 
 def _start_at(

@@ -11,27 +11,18 @@ together still have that many of its writes.
 """
 
 from array import array
-from bisect import bisect_left, bisect_right
-from collections.abc import Iterable, Sequence
-
-from msgspec import Struct
+from bisect import bisect_left
+from collections.abc import Iterable
 
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.history.prefix_history import PrefixHistory
+from kvorum.mvcc.history.structs import StartedView
 from kvorum.mvcc.types import RetentionDeclaration, Start
 
 
 def _started_digest(changeset: int, writes: int) -> int:
     """Return the contribution of a changeset and its outside writes to its history's hash."""
     return changeset * (writes + 1)
-
-
-class StartedView(Struct, frozen=True):
-    """A copy of :class:`StartedChangesets`, with their hash."""
-
-    changesets: Sequence[int]
-    writes: Sequence[int]
-    digest: int
 
 
 class StartedChangesets:
@@ -72,14 +63,15 @@ class StartedChangesets:
 
     def drop(self, oldest: int) -> None:
         """Discard the changesets up to ``oldest``, whose start has left the history."""
-        first = self._first
-        end = self._first = bisect_right(self._changesets, oldest, first)
-        for position in range(first, end):
-            self._total -= _started_digest(self._changesets[position], self._writes[position])
-        if 8 * end > len(self._changesets):  # This moves the rest, so it must be rare.
-            del self._changesets[:end]
-            del self._writes[:end]
-            self._first = 0
+        first, count = self._first, len(self._changesets)
+        while first < count and (changeset := self._changesets[first]) <= oldest:
+            self._total -= _started_digest(changeset, self._writes[first])
+            first += 1
+        if 8 * first > count:  # This moves the rest, so it must be rare.
+            del self._changesets[:first]
+            del self._writes[:first]
+            first = 0
+        self._first = first
 
     def view(self) -> StartedView:
         first = self._first
@@ -119,7 +111,7 @@ class FolderHistory(PrefixHistory):
         if self.size_bytes:
             super().move_start(start)
         else:  # A busy folder gets here with every entry.
-            self._set_head(self.declaration, start)
+            self._set_start(start)
 
     def _cut(self, count: int, start: Start) -> None:
         self.started.drop(start.revision)

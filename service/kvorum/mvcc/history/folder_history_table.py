@@ -14,14 +14,14 @@ from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.head import Head
 from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS, LabelBlock
 from kvorum.mvcc.history.folder_histories import FolderHistories
-from kvorum.mvcc.history.folder_history import FolderHistory, StartedView, started_total
-from kvorum.mvcc.history.prefix_history import PrefixHistoryView
+from kvorum.mvcc.history.folder_history import FolderHistory, started_total
 from kvorum.mvcc.history.row_blocks import (
     ChargedBlock,
     RetainedBlock,
     RowsLoader,
     row_blocks,
 )
+from kvorum.mvcc.history.structs import PrefixHistoryView, StartedView
 from kvorum.mvcc.keys.store_table import STORE
 from kvorum.mvcc.table import (
     BLOCK_ITEMS,

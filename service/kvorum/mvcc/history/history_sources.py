@@ -30,7 +30,7 @@ from kvorum.mvcc.history.folder_histories import FolderHistories
 from kvorum.mvcc.history.folder_history import FolderHistory
 from kvorum.mvcc.history.prefix_history import PrefixHistory, is_within
 from kvorum.mvcc.history.retention import Retention
-from kvorum.mvcc.history.rows import RetainedChange
+from kvorum.mvcc.history.structs import RetainedChange
 from kvorum.mvcc.keys.store import STEPS_MAX, StoreReads, check_readable
 from kvorum.mvcc.types import (
     Attribution,

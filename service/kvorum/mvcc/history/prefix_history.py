@@ -22,20 +22,15 @@ from operator import attrgetter
 from typing import Final
 from zlib import crc32
 
-from msgspec import Struct, msgpack
+from msgspec import msgpack
 from msgspec.structs import replace
 
 from kvorum.mvcc.hashing import PRIME, combine, retained_digest
 from kvorum.mvcc.history.attribution import Attributions
-from kvorum.mvcc.history.changesets import (
-    UNLABELLED,
-    Labels,
-    LabelsView,
-    PartialChangesets,
-    PartialView,
-)
+from kvorum.mvcc.history.changesets import UNLABELLED, Labels, PartialChangesets
 from kvorum.mvcc.history.event_history import event_bytes
-from kvorum.mvcc.history.rows import KeyIndex, RetainedChange, RowQueue
+from kvorum.mvcc.history.rows import KeyIndex, RowQueue
+from kvorum.mvcc.history.structs import Discards, PrefixHistoryView, RetainedChange
 from kvorum.mvcc.types import (
     Attribution,
     Event,
@@ -53,42 +48,21 @@ _revision_of: Final = attrgetter("revision")
 _ordinal_of: Final = attrgetter("ordinal")
 _time_of: Final = attrgetter("time_ms")
 _BUDGET: Final = StartReason.BUDGET  # Cached, because enum member lookup is slow.
-
-
-class Discards(Struct, frozen=True):
-    """The oldest rows of a history: their number, their size, and the last of them."""
-
-    changes: int = 0
-    size_bytes: int = 0
-    last: RetainedChange | None = None
-
-
 _NO_DISCARDS: Final = Discards()
 
 
-class PrefixHistoryView(Struct, frozen=True):
-    """A point-in-time view of a history. ``rows`` can be read once."""
-
-    declaration: RetentionDeclaration
-    start: Start
-    rows: Iterator[RetainedChange]
-    rows_digest: int
-    labels: LabelsView
-    partial: PartialView
-
-
-def _head_digest(declaration: RetentionDeclaration, start: Start) -> int:
-    """Return the hash of a history's declaration and start."""
-    return crc32(msgpack.encode((declaration, start)))
+def _checksum(value: object) -> int:
+    return crc32(msgpack.encode(value))
 
 
 def _start_after(row: RetainedChange, reason: StartReason) -> Start:
-    unix_ms = 0 if row.attribution is None else row.attribution.unix_ms
+    attribution = row.attribution
+    unix_ms = 0 if attribution is None else attribution.unix_ms
     return Start(row.revision, row.time_ms, unix_ms, reason)
 
 
 def start_digest(start: Start) -> int:
-    return crc32(msgpack.encode(start))
+    return _checksum(start)
 
 
 def is_within(inner: KeyRange, outer: KeyRange) -> bool:
@@ -105,12 +79,13 @@ class PrefixHistory:
     """
 
     __slots__ = (
+        "_declaration_check",
         "_digest",
         "_dropped",
-        "_head_digest",
         "_index",
         "_rows",
         "_size",
+        "_start_check",
         "declaration",
         "labels",
         "newest_revision",
@@ -124,12 +99,13 @@ class PrefixHistory:
         self._index = KeyIndex()
         self._dropped: deque[list[RetainedChange]] = deque()
         self._size = 0  # running totals, including dropped rows
-        self._digest = 0
+        self._digest = 0  # It is reduced modulo PRIME only when it is read.
         self.size_bytes = 0
         self.newest_revision = 0  # the revision of the last row that was added
         self.labels = Labels()
         self.partial = PartialChangesets()
-        self._set_head(declaration, start)
+        self.set_limits(declaration)
+        self._set_start(start)
 
     def __len__(self) -> int:
         return len(self._rows)
@@ -137,13 +113,14 @@ class PrefixHistory:
     @property
     def digest(self) -> int:
         """The hash of the declaration, the start, the rows and their changesets."""
-        digest = combine(self._head_digest, self._rows_digest())
+        digest = combine(_checksum((self.declaration, self.start)), self._rows_digest())
         return digest ^ combine(self.labels.digest(self.start.revision), self.partial.digest)
 
     @property
     def has_intact_head(self) -> bool:
         """Whether the declaration and the start still have the hash with which they were set."""
-        return _head_digest(self.declaration, self.start) == self._head_digest
+        is_intact = _checksum(self.declaration) == self._declaration_check
+        return is_intact and hash(self.start) == self._start_check
 
     @property
     def expiry_ms(self) -> int | None:
@@ -236,11 +213,12 @@ class PrefixHistory:
             last = rows[end - 1]
             # A revision has at most as many rows as events, which keeps this search short.
             lowest = max(0, end - 1 - last.ordinal)
-            first = bisect_left(rows, last.revision, lowest, end - 1, key=_revision_of)
+            first = rows.search(_revision_of, last.revision, lowest, end - 1)
             skipped = first
             if last.revision == revision:
-                skipped = bisect_left(rows, ordinal, first, end, key=_ordinal_of)
-            yield from map(rows.__getitem__, range(skipped, end))
+                skipped = rows.search(_ordinal_of, ordinal, first, end)
+            for position in range(skipped, end):
+                yield rows[position]
             end = first
 
     def of_key_back_from(self, key: bytes, revision: int, ordinal: int) -> Iterator[RetainedChange]:
@@ -302,7 +280,9 @@ class PrefixHistory:
         size_bytes = event_bytes(key, previous) + message_bytes
         self._size += size_bytes
         self.size_bytes += size_bytes
-        self._digest = (self._digest + digest_of(row)) % PRIME
+        self._digest += retained_digest(
+            key, previous, (revision, ordinal, time_ms), attribution, message_bytes
+        )
         return size_bytes
 
     def add_event(
@@ -327,12 +307,13 @@ class PrefixHistory:
 
     def set_limits(self, declaration: RetentionDeclaration) -> None:
         """Replace the declaration. The caller must then drop what exceeds its limits."""
-        self._set_head(declaration, self.start)
+        self.declaration = declaration
+        self._declaration_check = _checksum(declaration)
 
     def fill_in_start_time(self, unix_ms: int) -> None:
         """Give the start a time at which the history is known to be complete, if it has none."""
         if unix_ms and not self.start.unix_ms:
-            self._set_head(self.declaration, replace(self.start, unix_ms=unix_ms))
+            self._set_start(replace(self.start, unix_ms=unix_ms))
 
     def drop(self, discards: Discards, reason: StartReason) -> None:
         """Move the start past ``discards``, if there are any."""
@@ -352,13 +333,17 @@ class PrefixHistory:
 
     def _cut(self, count: int, start: Start) -> None:
         """Drop the first ``count`` rows, which are those up to ``start``."""
-        self._dropped.extend(self._rows.take_first(count))
+        oldest = start.revision
+        if count > FREED_AT_ONCE or self._dropped:
+            self._dropped.extend(self._rows.take_first(count))
+        elif count:
+            for _ in range(count):
+                self._index.remove_oldest(self._rows.pop_first().key)
+            self.labels.trim(oldest)
         first = self._rows.first
         self.size_bytes = 0 if first is None else self._size - first.size_before
-        self._set_head(self.declaration, start)
-        self.partial.drop(start.revision)
-        if 0 < count <= FREED_AT_ONCE and len(self._dropped) == 1:
-            self.sweep()
+        self._set_start(start)
+        self.partial.drop(oldest)
 
     def drop_all(self) -> None:
         """Leave all rows to :meth:`sweep`. The history must not be read afterwards."""
@@ -373,17 +358,15 @@ class PrefixHistory:
         self.labels.trim(rows[-1].revision)
         return len(rows)
 
-    def _set_head(self, declaration: RetentionDeclaration, start: Start) -> None:
-        self.declaration = declaration
+    def _set_start(self, start: Start) -> None:
         self.start = start
-        self._head_digest = _head_digest(declaration, start)
+        self._start_check = hash(start)  # A full history gets here too often for a checksum.
 
 
 def digest_of(row: RetainedChange) -> int:
     """Return a row's contribution to the hash of its history."""
     position = row.revision, row.ordinal, row.time_ms
-    digest = retained_digest(row.key, row.previous, position, row.attribution)
-    return digest + row.message_bytes * row.revision
+    return retained_digest(row.key, row.previous, position, row.attribution, row.message_bytes)
 
 
 class Sweeper:

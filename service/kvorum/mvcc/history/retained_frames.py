@@ -10,8 +10,8 @@ from itertools import batched, chain
 
 from kvorum.mvcc.history.attribution import Run
 from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS
-from kvorum.mvcc.history.changesets import LabelRow
 from kvorum.mvcc.history.retention_table import RETENTION
+from kvorum.mvcc.history.structs import LabelRow
 from kvorum.mvcc.space.declaration_table import DECLARATIONS
 from kvorum.mvcc.table import State
 from kvorum.mvcc.types import RetentionDeclaration, Row, Start

@@ -17,7 +17,8 @@ from typing import Final
 from kvorum.mvcc.commands import SetRetention
 from kvorum.mvcc.hashing import combine
 from kvorum.mvcc.history.attribution import Attributions
-from kvorum.mvcc.history.prefix_history import PrefixHistory, PrefixHistoryView, Sweeper
+from kvorum.mvcc.history.prefix_history import PrefixHistory, Sweeper
+from kvorum.mvcc.history.structs import PrefixHistoryView
 from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import (
     PREFIX_OVERLAPS_MESSAGE,

@@ -11,10 +11,11 @@ from kvorum.mvcc.commands import RemoveRetention, SetRetention
 from kvorum.mvcc.format_level import CHANGESETS_LEVEL, RETENTION_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.head import Head, declarations_in
 from kvorum.mvcc.history.attribution_table import LabelBlock
-from kvorum.mvcc.history.changesets import PartialView, partial_digest
-from kvorum.mvcc.history.prefix_history import PrefixHistory, PrefixHistoryView
+from kvorum.mvcc.history.changesets import partial_digest
+from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.history.retention import Retention, restored_retention
 from kvorum.mvcc.history.row_blocks import ChargedBlock, RetainedBlock, RowsLoader, row_blocks
+from kvorum.mvcc.history.structs import PartialView, PrefixHistoryView
 from kvorum.mvcc.keys.store_table import STORE
 from kvorum.mvcc.space.declaration_table import declare_histories
 from kvorum.mvcc.table import (

@@ -4,8 +4,8 @@ from collections.abc import Iterator, Sequence
 
 from kvorum.mvcc.hashing import PRIME
 from kvorum.mvcc.history.attribution_table import LabelBlock, LabelsLoader, label_blocks
-from kvorum.mvcc.history.prefix_history import PrefixHistory, PrefixHistoryView, digest_of
-from kvorum.mvcc.history.rows import RetainedChange
+from kvorum.mvcc.history.prefix_history import PrefixHistory, digest_of
+from kvorum.mvcc.history.structs import PrefixHistoryView, RetainedChange
 from kvorum.mvcc.table import Count, packed, require_intact
 from kvorum.mvcc.types import Attribution, Author, Record, Row
 

@@ -10,36 +10,13 @@ from itertools import chain
 from operator import attrgetter
 from typing import Final
 
-from msgspec import Struct
-
+from kvorum.mvcc.history.structs import RetainedChange
 from kvorum.mvcc.ordered import OrderedKeys
-from kvorum.mvcc.types import Attribution, Record
 
 CHUNK_ROWS: Final = 256
 
 _revision_of: Final = attrgetter("revision")
 _size_before: Final = attrgetter("size_before")
-
-
-class RetainedChange(Struct, frozen=True, gc=False, order=True):
-    """A row of a history. Its first three fields are unique, and order the index.
-
-    ``ordinal`` is the change's position among all events of its revision, and ``time_ms`` is log
-    time. With the default ``ordinal``, it sorts before the rows of its key and revision. A
-    history's first row of a revision is charged the ``message_bytes`` of that revision's message.
-    """
-
-    key: bytes
-    revision: int
-    ordinal: int = -1
-    previous: Record | None = None
-    time_ms: int = 0
-    attribution: Attribution | None = None
-    message_bytes: int = 0
-    size_before: int = 0
-    digest_before: int = 0
-
-
 _REMOVED: Final = RetainedChange(b"", -1)
 """Stands in for a removed row, and sorts before all others."""
 
@@ -51,7 +28,7 @@ class RowQueue:
 
     def __init__(self) -> None:
         self._chunks: list[list[RetainedChange]] = []  # Only the first and last are modified.
-        self._gone = 0  # the rows that the first chunk has lost
+        self._gone = 0  # the stand-ins with which the first chunk starts
         self._len = 0
 
     def __len__(self) -> int:
@@ -59,35 +36,42 @@ class RowQueue:
 
     @property
     def first(self) -> RetainedChange | None:
-        return self._chunks[0][0] if self._len else None
+        return self._chunks[0][self._gone] if self._len else None
 
     def __getitem__(self, position: int) -> RetainedChange:
         place = position + self._gone
-        if place < CHUNK_ROWS:  # The first chunk no longer has its lost rows.
-            return self._chunks[0][position]
         return self._chunks[place // CHUNK_ROWS][place % CHUNK_ROWS]
 
     def count_below(self, field: Callable[[RetainedChange], int], value: int) -> int:
         """Count the rows whose ``field``, by which they are sorted, is below ``value``."""
         if not self._len:
             return 0
-        first = self._chunks[0]
+        first, gone = self._chunks[0], self._gone
         if field(first[-1]) >= value:  # Limits drop few rows at a time, so this is the usual case.
-            return bisect_left(first, value, key=field)
-        return bisect_left(self, value, len(first), key=field)
+            return bisect_left(first, value, gone, key=field) - gone
+        return self.search(field, value, len(first) - gone, self._len)
+
+    def search(
+        self, field: Callable[[RetainedChange], int], value: int, low: int, high: int
+    ) -> int:
+        """Like :meth:`count_below`, if only the positions in [``low``, ``high``) are sorted."""
+        while low < high:  # ``bisect`` does not accept a compiled class as a sequence.
+            middle = (low + high) // 2
+            if field(self[middle]) < value:
+                low = middle + 1
+            else:
+                high = middle
+        return low
 
     def oldest_revisions(self, size_before: int) -> tuple[int, RetainedChange]:
         """Return the number and the last of the oldest rows, up to a running total of bytes.
 
         They are the whole revisions that start below ``size_before``, of which there must be one.
         """
-        rows: list[RetainedChange] | RowQueue = self._chunks[0]
-        if len(rows) > 1 and rows[1].size_before >= size_before:  # the usual case
-            count = 1
-        else:
-            rows, count = self, self.count_below(_size_before, size_before)
-        last = rows[count - 1]
-        if count < len(rows) and rows[count].revision == last.revision:
+        is_one = self._len > 1 and self[1].size_before >= size_before  # the usual case
+        count = 1 if is_one else self.count_below(_size_before, size_before)
+        last = self[count - 1]
+        if count < self._len and self[count].revision == last.revision:
             count = self.count_below(_revision_of, last.revision + 1)
             last = self[count - 1]
         return count, last
@@ -99,19 +83,28 @@ class RowQueue:
             self._chunks.append([row])
         self._len += 1
 
+    def pop_first(self) -> RetainedChange:
+        first = self._chunks[0]
+        row = first[self._gone]
+        first[self._gone] = _REMOVED
+        self._gone += 1
+        self._len -= 1
+        if self._gone == CHUNK_ROWS:
+            self._remove_chunks(1)
+        return row
+
     def take_first(self, count: int) -> list[list[RetainedChange]]:
         """Remove the first ``count`` rows, and return them in chunks."""
         whole, gone = divmod(self._gone + count, CHUNK_ROWS)
         taken = self._chunks[:whole]
-        del self._chunks[:whole]
-        if whole and self._chunks:  # A view may share the chunk that is now the first.
-            self._chunks[0] = self._chunks[0].copy()
-        cut = gone if whole else count
-        if cut:
+        if whole:
+            del taken[0][: self._gone]
+            self._remove_chunks(whole)
+        if gone > self._gone:
             first = self._chunks[0]
-            taken.append(first[:cut])
-            del first[:cut]
-        self._gone = gone
+            taken.append(first[self._gone : gone])
+            first[self._gone : gone] = [_REMOVED] * (gone - self._gone)
+            self._gone = gone
         self._len -= count
         return taken
 
@@ -119,8 +112,15 @@ class RowQueue:
         """Iterate over the present rows. Later changes do not affect the iterator."""
         chunks = self._chunks.copy()
         if chunks:
-            chunks[0], chunks[-1] = chunks[0].copy(), chunks[-1].copy()
+            chunks[-1] = chunks[-1].copy()
+            chunks[0] = chunks[0][self._gone :]
         return chain.from_iterable(chunks)
+
+    def _remove_chunks(self, count: int) -> None:
+        del self._chunks[:count]
+        self._gone = 0
+        if self._chunks:  # A view may share the chunk that is now the first.
+            self._chunks[0] = self._chunks[0].copy()
 
 
 class KeyIndex:
@@ -147,14 +147,15 @@ class KeyIndex:
 
     def add(self, row: RetainedChange) -> None:
         """Add a row that is newer than all others."""
-        rows = self._by_key.get(row.key)
+        key = row.key
+        rows = self._by_key.get(key)
         if isinstance(rows, list):
             rows.append(row)
         elif rows is None:
-            self._by_key[row.key] = row
-            self._keys.add(row.key)
+            self._by_key[key] = row
+            self._keys.add(key)
         else:
-            self._by_key[row.key] = [rows, row]
+            self._by_key[key] = [rows, row]
 
     def remove_oldest(self, key: bytes) -> None:
         rows = self._by_key[key]
@@ -167,6 +168,6 @@ class KeyIndex:
             if 8 * removed >= len(rows):
                 del rows[: removed + 1]
         elif len(rows) > 2:
-            del rows[0]
+            rows.pop(0)
         else:
             self._by_key[key] = rows[1]

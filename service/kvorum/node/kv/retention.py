@@ -11,7 +11,7 @@ from msgspec import Struct
 
 from kvorum.errors import Conflict, Full, InvalidRequest, KvorumError, RetentionNotFound
 from kvorum.mvcc.commands import ForgetKey, RemoveRetention, RetentionCommand, SetRetention
-from kvorum.mvcc.history import prefix_history
+from kvorum.mvcc.history import structs
 from kvorum.mvcc.history.prefix_history import PrefixHistory
 from kvorum.mvcc.types import (
     NO_ROOM_FOR_BUDGET_MESSAGE,
@@ -105,7 +105,7 @@ class RetentionAdmin:
         await self._service.catch_up()
         self._permissions.check_root(limits_action(command))  # Again, with the newer state.
         history, revisions = self._history_of(command), 0
-        found = prefix_history.Discards()
+        found = structs.Discards()
         if isinstance(command, SetRetention):
             found = self._beyond_limits(command, history)
         elif isinstance(command, RemoveRetention):
@@ -120,7 +120,7 @@ class RetentionAdmin:
 
     def _beyond_limits(
         self, command: SetRetention, history: PrefixHistory | None
-    ) -> prefix_history.Discards:
+    ) -> structs.Discards:
         machine, quota_bytes = self._machine, self._context.options.quota_bytes
         if conflict := machine.retention.conflict(command.prefix):
             raise self._error(conflict, command)
@@ -129,7 +129,7 @@ class RetentionAdmin:
         if growth_bytes > 0 and (exceeded := machine.exceeded_by(growth_bytes, quota_bytes)):
             raise _no_room(command, exceeded.describe())
         if history is None:
-            return prefix_history.Discards()
+            return structs.Discards()
         by_budget = history.beyond_budget(declaration.bytes_max)
         by_age = history.beyond_age(declaration.age_s_max, self._log_now_ms())
         return by_budget if by_budget.changes > by_age.changes else by_age
@@ -193,7 +193,7 @@ def _check_declaration(command: SetRetention) -> None:
         )
 
 
-def _describe_discards(found: prefix_history.Discards) -> Discards:
+def _describe_discards(found: structs.Discards) -> Discards:
     last = found.last
     attribution = None if last is None else last.attribution
     return Discards(
