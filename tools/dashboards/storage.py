@@ -287,8 +287,13 @@ _SHARING = (
     Panel(
         "Folders with a history",
         "Folders that keep their own history. At 256, further folders have only the shared one, "
-        "unless over 64 of them are empty.",
-        [Query("max(kvorum_folder_histories{@node})", "folders")],
+        "unless over 64 of them are empty. An empty one is then evicted, and loses its history.",
+        [
+            Query("max(kvorum_folder_histories{@node})", "folders"),
+            Query(
+                "max(increase(kvorum_folder_history_evictions_total{@node}[1h]))", "evicted in 1 h"
+            ),
+        ],
         width=6,
     ),
     Panel(

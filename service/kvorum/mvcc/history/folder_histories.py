@@ -61,6 +61,7 @@ class FolderHistories:
 
     ``default_start`` is None until :meth:`begin`. ``size_bytes`` is the size of all histories.
     ``reuses_places`` follows from the format level: whether empty folders give up their places.
+    ``evictions`` counts those that have since this state was loaded. It is not replicated.
     """
 
     __slots__ = (
@@ -74,6 +75,7 @@ class FolderHistories:
         "_sweeper",
         "by_folder",
         "default_start",
+        "evictions",
         "reuses_places",
         "size_bytes",
     )
@@ -85,6 +87,7 @@ class FolderHistories:
         self.by_folder = {history.folder: history for history in histories}
         self.size_bytes = sum([history.size_bytes for history in self.by_folder.values()])
         self.reuses_places = False
+        self.evictions = 0
         # For each empty folder, this is its last revision, once the shared history is counted.
         self._last_writes = {each.folder: each.newest_revision for each in self.by_folder.values()}
         self._ranking = SizeRanking()
@@ -332,6 +335,7 @@ class FolderHistories:
         else:  # Only its own rows still have the time of that revision.
             self._shorten(history, 0)
         history.shared_bytes = 0
+        self.evictions += 1
         self._release_if_unused(history)
 
     def _histories_in(self, chunk: Chunk) -> list[tuple[FolderHistory, int]]:

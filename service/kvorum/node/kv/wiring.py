@@ -82,6 +82,7 @@ def _store_sample(machine: StateMachine, quota_bytes: int, unix_ms: int) -> Stor
         history_bytes=machine.history_bytes,
         folder_histories=len(machine.folder_histories.by_folder),
         folder_history_bytes=machine.folder_histories.size_bytes,
+        folder_history_evictions=machine.folder_histories.evictions,
         format_level=machine.level,
         retention=describe_retention(machine, unix_ms),
         rejections=count_rejections(machine),

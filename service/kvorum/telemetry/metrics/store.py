@@ -44,6 +44,7 @@ class StoreSample(Struct, frozen=True, kw_only=True):
     format_level: int
     folder_histories: int = 0
     folder_history_bytes: int = 0
+    folder_history_evictions: int = 0
     retention: Sequence[RetentionItem] = ()
     rejections: Sequence[tuple[tuple[str, str], int]] = ()
     backup: BackupSample | None = None
@@ -98,6 +99,14 @@ class StoreMetrics(SampledTopic[StoreSample]):
 
     def _declare(self) -> None:
         self.gauges_of_fields(_STORE_GAUGES)
+        self.add(
+            "counter",
+            "kvorum_folder_history_evictions_total",
+            "Emptied folders that lost their history to a new folder. Their deletion can then be "
+            "reverted only while the shared history has it. Put short-lived keys below one folder, "
+            "or retain the history of the prefixes that matter.",
+            lambda: [] if self._sample is None else [((), self._sample.folder_history_evictions)],
+        )
         self.reverts = self.counters_by(
             "kvorum_reverts_total",
             "Reverts that this node has started, finished, or rejected because the history lacks "

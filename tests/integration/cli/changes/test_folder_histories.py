@@ -71,6 +71,7 @@ def test_status_says_when_further_folders_have_no_history(small_node: NodeProces
     assert note not in kvorum("status").out, "a new folder would take the place of 0/"
     kvorum("put", "new/a", "1")
     assert note in kvorum("status").out
+    assert "kvorum_folder_history_evictions_total 1" in small_node.request("GET", "/metrics").text
 
     kvorum("compact", "--keep", "1")
     assert note not in kvorum("status").out

@@ -213,6 +213,7 @@ def test_the_empty_folder_that_was_written_longest_ago_gives_way(
         log.machine.adopt(loaded(blocks_of(log.machine)))
     log.apply(Put("", b"shop/k", b"1"), Put("", b"late/k", b"1"))
     assert with_places(log) == {b"old/", b"pr-0/", b"pr-2/", b"shop/"}
+    assert log.machine.folder_histories.evictions == 1
     log.apply(CompactShared("", log.machine.revision))
     assert (revisions(log), revisions(log, b"pr-1/"), revisions(log, b"pr-2/")) == (
         [10],
