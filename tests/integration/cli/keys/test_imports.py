@@ -42,7 +42,7 @@ asyncio.run(main())
 SLOW = {"grpc", "httpx", "litestar", "pydantic", "rich", "kvorum.node", "kvorum.client.mirrors"}
 SLOW_FOR_A_COMMAND = {
     *("asyncio", "hashlib", "inspect", "ipaddress", "pathlib", "platform", "random", "shutil"),
-    *("ssl", "subprocess", "traceback", "typing_extensions"),
+    *("ssl", "subprocess", "traceback", "typing_extensions", "dataclasses", "json", "logging"),
 }
 
 
@@ -69,16 +69,16 @@ def own(modules: set[str]) -> list[str]:
 @pytest.mark.parametrize(
     ("line", "own_max", "others_max", "needed"),
     [
-        ("get imports/k", 55, 81, ""),
-        ("put imports/k 1", 67, 83, ""),
-        ("del imports/k", 67, 83, ""),
-        ("ls imports/", 61, 81, ""),
-        ("txn", 70, 95, "inspect pathlib"),
-        ("lease grant 5s", 58, 83, ""),
-        ("lock imports -- true", 66, 103, "hashlib inspect subprocess"),
-        ("status", 71, 96, "pathlib"),
-        ("export --prefix imports/ keys.jsonl", 83, 95, "inspect pathlib"),
-        ("snapshot save backup", 86, 102, "pathlib"),
+        ("get imports/k", 54, 71, ""),
+        ("put imports/k 1", 65, 73, ""),
+        ("del imports/k", 65, 73, ""),
+        ("ls imports/", 61, 72, ""),
+        ("txn", 68, 78, "json"),
+        ("lease grant 5s", 57, 74, ""),
+        ("lock imports -- true", 66, 86, "hashlib subprocess"),
+        ("status", 68, 84, "logging"),
+        ("export --prefix imports/ keys.jsonl", 82, 80, "pathlib"),
+        ("snapshot save backup", 84, 88, "pathlib"),
     ],
 )
 def test_a_command_loads_few_modules(
