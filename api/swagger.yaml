@@ -2371,7 +2371,7 @@ paths:
       summary: List the applications' verdicts on their settings
       description: Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may
         read the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached
-        it.
+        it. Until then, `isConnected` shows whether the application is running.
       operationId: listVerdicts
       parameters:
       - name: key
@@ -2411,6 +2411,12 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Connections
+        in: header
+        required: false
+        description: Send `true` to get `isConnected`, for which all members are asked.
+        schema:
+          type: string
       responses:
         '200':
           description: The verdicts of the running releases of applications.
@@ -2798,6 +2804,13 @@ paths:
         schema:
           type: string
           pattern: ^[0-9]{0,18}$
+      - name: X-Kvorum-Verdict-Key
+        in: header
+        required: false
+        description: A mirror sends the percent-encoded key of its verdict. Writers wait for that verdict
+          while the watch is open. It is ignored unless you may write that key.
+        schema:
+          type: string
       responses:
         '200':
           description: One server-sent event of a stream that stays open.
@@ -13141,9 +13154,10 @@ components:
         hasAllChangesets:
           $ref: '#/components/schemas/VerdictHasAllChangesets'
           description: Whether the settings are rejected, and `changesets` omits none.
-        isPending:
-          $ref: '#/components/schemas/VerdictIsPending'
-          description: Whether the application is still validating newer settings.
+        isConnected:
+          $ref: '#/components/schemas/VerdictIsConnected'
+          description: 'With `X-Kvorum-Connections`: whether a mirror that gives this verdict has a watch
+            open. Null if a member has not responded. False without that header.'
         cannotCheck:
           $ref: '#/components/schemas/VerdictCannotCheck'
           description: Whether its check does not work, so that it withholds newer settings.
@@ -13174,9 +13188,12 @@ components:
       description: Whether the settings are rejected, and `changesets` omits none.
       type: boolean
       default: false
-    VerdictIsPending:
-      description: Whether the application is still validating newer settings.
-      type: boolean
+    VerdictIsConnected:
+      description: 'With `X-Kvorum-Connections`: whether a mirror that gives this verdict has a watch
+        open. Null if a member has not responded. False without that header.'
+      anyOf:
+      - type: boolean
+      - type: 'null'
       default: false
     VerdictOmittedProblems:
       description: How many more problems there are.

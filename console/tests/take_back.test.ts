@@ -41,12 +41,24 @@ async function run(...replies: (object | "lost")[]): Promise<{ outcome: string |
 
 test("a failed read of the verdicts is retried, but only until the time limit", async () => {
   deepEqual(await run("lost", problem(503, "no-leader"), rejection, step({ items: [restored] })), { outcome: "takenBack", revert: 9, steps: ["0"] });
-  deepEqual((await run("lost")).outcome, undefined);
+  deepEqual((await run("lost")).outcome, "noVerdict");
 });
 
-test("a pending validation is awaited beyond that limit, also through failed reads", async () => {
+test("a connected mirror is awaited beyond that limit, also through failed reads", async () => {
   const failures = Array.from({ length: 100 }, () => "lost" as const);
-  deepEqual((await run({ verdicts: [{ ...EARLIER, isPending: true }] }, ...failures, rejection, step({ items: [restored] }))).outcome, "takenBack");
+  deepEqual((await run({ verdicts: [{ ...EARLIER, isConnected: true }] }, ...failures, rejection, step({ items: [restored] }))).outcome, "takenBack");
+});
+
+test("the silence of a mirror is reported if it was running, or may be", async () => {
+  const outcomeOf = async (...states: object[]) => (await run(...states.map((state) => ({ verdicts: [{ ...EARLIER, ...state }] })))).outcome;
+  deepEqual(await outcomeOf({ isConnected: false }), undefined);
+  deepEqual(await outcomeOf({}), undefined); // like a node of the last release
+  deepEqual(await outcomeOf({ isConnected: null }, { isConnected: false }), undefined);
+  deepEqual(await outcomeOf({ isConnected: true }, { revision: 8 }), undefined);
+  deepEqual(await outcomeOf({ isConnected: true }), "noVerdict");
+  deepEqual(await outcomeOf({ isConnected: null }), "noVerdict");
+  deepEqual(await outcomeOf({ isConnected: true, cannotCheck: true }), "noVerdict");
+  deepEqual(await outcomeOf({ isConnected: true }, { isConnected: false }), "noVerdict");
 });
 
 test("the steps after the first write continue its changeset", async () => {

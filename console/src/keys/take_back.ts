@@ -9,23 +9,25 @@ import { HttpError, isRetryable, isUnknown, json, messageHeader, newId } from ".
 import { plural, visible } from "../format.ts";
 import { failure } from "../texts.ts";
 import { isLost, isWritten, type Page, type RevertedKey, runSteps } from "./revert_steps.ts";
-import { lastWrite, type Note, noteOf, notesOf, readVerdicts, type Verdict, waitLimitMs, WAITING_POLL_MS, type Written } from "./verdicts.ts";
+import { CONNECTED_WAIT_MS, lastWrite, mayBeValidating, type Note, noteOf, notesOf, readVerdicts, type Verdict, WAIT_MS, WAITING_POLL_MS, type Written } from "./verdicts.ts";
 
 /** How long a step is retried. */
 const RETRY_MS_MAX = 60_000;
 const RETRY_MS = 300;
+/** How long a read of the verdicts is retried, unless a mirror is known to be running. */
+const READ_MS_MAX = 10_000;
 const NAMED_KEYS_MAX = 5;
 const WHY_IT_STAYS = {
   notRejected: "The application no longer rejects its settings.",
   laterDeploy: "A later deploy of its keys has started.",
 };
 
-/** The result of an attempt to take a write back. */
+/** The result of an attempt to take a write back. With "noVerdict", `rejections` has the mirrors that have given none. */
 export interface TakeBack {
   /** The changeset that was rejected. */
   rejected: number;
   rejections: Note[];
-  outcome: "takenBack" | "stays" | "incomplete" | "unknown";
+  outcome: "takenBack" | "stays" | "incomplete" | "unknown" | "noVerdict";
   /** The changeset of the take-back, or 0. */
   revert: number;
   /** What has not been taken back, and why. */
@@ -49,23 +51,48 @@ export function dismiss(result: TakeBack): void {
 const pause = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 const recordOf = ({ verdict }: Note): string => JSON.stringify([verdict.prefix, verdict.application, verdict.release, verdict.type]);
 
-/** Yield the notes on a write after each read, until none is awaited. A failed read is retried until the time limit. */
-async function* pollNotes(written: Written): AsyncGenerator<Note[]> {
-  const startedAt = performance.now();
-  let limitMs = waitLimitMs([]);
-  for (;;) {
-    const waitedMs = performance.now() - startedAt; // A tab that was suspended reads again.
-    const verdicts = await readVerdicts(written.prefix).catch(() => null); // The Keys page reports failures.
-    if (verdicts) {
-      const notes = notesOf(verdicts, null, written, waitedMs);
-      yield notes;
-      const awaited = notes.filter(({ state }) => state === "waiting");
-      if (!awaited.length) return;
-      limitMs = waitLimitMs(awaited.map(({ verdict }) => verdict));
-    } else if (waitedMs >= limitMs) {
-      return;
+const isCovering = ({ state }: Note): boolean => state === "accepted" || state === "rejected";
+
+/** Waits for the verdicts on a write, by the CLI's rules. */
+class VerdictWait {
+  /** The mirrors that were running during the wait, or may be, and have given no verdict. */
+  unanswered: Note[] = [];
+  /** Why the verdicts could not be read, or "". */
+  problem = "";
+  /** A mirror that disconnects without a verdict stays here, because the write may have crashed it. */
+  #running = new Map<string, Note>();
+
+  /** Yield the notes after each read, until none is awaited or the time is up. */
+  async *poll(written: Written): AsyncGenerator<Note[]> {
+    const startedAt = performance.now();
+    let limitMs = WAIT_MS;
+    for (;;) {
+      const waitedMs = performance.now() - startedAt; // A tab that was suspended reads again.
+      const verdicts = await readVerdicts(written.prefix, waitedMs).catch((error: unknown) => {
+        if (waitedMs >= (this.unanswered.length ? CONNECTED_WAIT_MS : READ_MS_MAX)) this.problem = failure(error);
+      });
+      if (this.problem) return;
+      if (verdicts) {
+        const notes = notesOf(verdicts, null, written, waitedMs);
+        yield notes;
+        this.#updateUnanswered(notes);
+        const awaited = notes.filter((note) => !isCovering(note));
+        if (awaited.some(({ verdict }) => mayBeValidating(verdict))) limitMs = Math.min(waitedMs + WAIT_MS, CONNECTED_WAIT_MS);
+        if (!awaited.length || waitedMs >= limitMs) return;
+      }
+      await pause(WAITING_POLL_MS);
     }
-    await pause(WAITING_POLL_MS);
+  }
+
+  #updateUnanswered(notes: Note[]): void {
+    const unknown: Note[] = [];
+    for (const note of notes) {
+      const record = recordOf(note);
+      if (isCovering(note)) this.#running.delete(record);
+      else if (note.verdict.isConnected || this.#running.has(record)) this.#running.set(record, note);
+      else if (note.verdict.isConnected === null) unknown.push(note);
+    }
+    this.unanswered = [...this.#running.values(), ...unknown];
   }
 }
 
@@ -164,22 +191,26 @@ async function attempt(changeset: number, written: Written, seen: Note[]): Promi
   return { rejected: changeset, rejections: caused.length ? caused : seen, revert, ...end };
 }
 
-/** Take the last write back if it causes a rejection, and show the result. `changeset` must have all of that write. */
-export async function takeBackIfRejected(changeset: number): Promise<TakeBack | null> {
-  const written = lastWrite.peek();
-  if (!written) return null;
+async function judge(changeset: number, written: Written): Promise<TakeBack | null> {
+  const wait = new VerdictWait();
   const ruledOut = new Set<string>();
-  for await (const notes of pollNotes(written)) {
+  for await (const notes of wait.poll(written)) {
     const rejections = notes.filter(({ state }) => state === "rejected");
     if (rejections.every((note) => ruledOut.has(recordOf(note)))) continue;
     const result = await attempt(changeset, written, rejections);
-    if (result) {
-      takeBacks.value = [...takeBacks.value, result];
-      return result;
-    }
+    if (result) return result;
     for (const note of rejections) ruledOut.add(recordOf(note));
   }
-  return null;
+  if (!wait.problem && !wait.unanswered.length) return null;
+  return { rejected: changeset, rejections: wait.unanswered, outcome: "noVerdict", revert: 0, detail: wait.problem };
+}
+
+/** Take the last write back if it causes a rejection, and show the result, or a missing verdict. `changeset` must have all of that write. */
+export async function takeBackIfRejected(changeset: number): Promise<TakeBack | null> {
+  const written = lastWrite.peek();
+  const result = written && (await judge(changeset, written));
+  if (result) takeBacks.value = [...takeBacks.value, result];
+  return result;
 }
 
 /** Return whether later writes have replaced all that a take-back has restored. */

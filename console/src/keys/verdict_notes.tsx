@@ -18,11 +18,11 @@ function headline(note: Note): string {
     case "rejected":
       return `${name} rejects ${settings}. It ignores later changes until this is fixed.`;
     case "waiting":
-      return verdict.isPending ? `${name} is validating this change… Keep this tab open until its verdict.` : `Waiting for the verdict of ${name}…`;
+      return verdict.isConnected && !verdict.cannotCheck ? `${name} is validating this change… Keep this tab open until its verdict.` : `Waiting for the verdict of ${name}…`;
     case "unchecked":
       return `${name} cannot check ${folderName(verdict.prefix)}, and ignores changes until its check works. See its log.`;
     case "silent":
-      return `${name} has given no verdict on this change. ${verdict.isPending ? "It is still validating." : "It may not be running."}`;
+      return `${name} has given no verdict on this change. ${verdict.isConnected ? "It is still connected." : "It may not be running."}`;
   }
 }
 
@@ -90,6 +90,8 @@ function takeBackHeadline({ outcome, rejections }: TakeBack): string {
       return `Your change was taken back only in part, after ${names} rejected it.`;
     case "unknown":
       return `Your change may not have been taken back, although ${names} rejected it.`;
+    case "noVerdict":
+      return `Your change stays, but ${names ? `there is no verdict from ${names}` : "the verdicts of applications cannot be read"}. A later rejection takes nothing back.`;
   }
 }
 

@@ -11,9 +11,9 @@ import { isLive } from "../status.ts";
 import { failure } from "../texts.ts";
 
 /** After this time without a verdict, the application is reported as silent. */
-const WAIT_MS = 2000;
-/** The same, while it reports that it is validating. */
-const PENDING_MS_MAX = 90_000;
+export const WAIT_MS = 2000;
+/** The same, while its mirror is connected. */
+export const CONNECTED_WAIT_MS = 90_000;
 export const WAITING_POLL_MS = 150;
 const POLL_MS = 3000;
 /** The most problems, and the most warnings, that a note lists. */
@@ -53,8 +53,8 @@ export interface Verdict {
   /** If the keys are rejected, the changesets since `validRevision`, newest first. */
   changesets: ListedChangeset[];
   hasAllChangesets: boolean;
-  /** Whether the mirror is validating newer keys. */
-  isPending: boolean;
+  /** Whether its mirror has a watch open. It is null if that is unknown, and false unless the read has asked. */
+  isConnected: boolean | null;
   /** Whether the mirror withholds newer keys, because its check is broken. */
   cannotCheck: boolean;
   /** The user of a mirror that writes a file, or "". */
@@ -93,7 +93,7 @@ export function recordWrite(keys: string[], revision: number): void {
 
 export const overlap = (one: string, other: string): boolean => one.startsWith(other) || other.startsWith(one);
 
-export const waitLimitMs = (awaited: Verdict[]): number => (awaited.some(({ isPending }) => isPending) ? PENDING_MS_MAX : WAIT_MS);
+export const mayBeValidating = ({ isConnected, cannotCheck }: Verdict): boolean => (isConnected || isConnected === null) && !cannotCheck;
 
 function standingState({ isCurrent, isAccepted, cannotCheck }: Verdict): Note["state"] | null {
   if (cannotCheck) return "unchecked";
@@ -105,7 +105,7 @@ function stateOf(verdict: Verdict, folder: string | null, written: Written | nul
   const isAffected = written && (written.keys?.some((key) => key.startsWith(prefix)) ?? overlap(written.prefix, prefix));
   if (!isAffected) return folder !== null && overlap(folder, prefix) ? standingState(verdict) : null;
   if (isCurrent || verdict.revision >= written.revision) return isAccepted ? "accepted" : "rejected";
-  if (waitedMs < waitLimitMs([verdict])) return "waiting";
+  if (waitedMs < (mayBeValidating(verdict) ? CONNECTED_WAIT_MS : WAIT_MS)) return "waiting";
   return verdict.cannotCheck ? "unchecked" : "silent";
 }
 
@@ -146,8 +146,10 @@ export function notesOf(verdicts: Verdict[], folder: string | null, written: Wri
   });
 }
 
-export async function readVerdicts(prefix: string, signal?: AbortSignal): Promise<Verdict[]> {
-  return (await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query: { prefix }, signal })).verdicts;
+/** `waitedMs` is how long a verdict has been awaited. Only late reads ask for the connections, which involves all members. */
+export async function readVerdicts(prefix: string, waitedMs: number, signal?: AbortSignal): Promise<Verdict[]> {
+  const headers: Record<string, string> = waitedMs >= WAIT_MS / 2 ? { "X-Kvorum-Connections": "true" } : {};
+  return (await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query: { prefix }, headers, signal })).verdicts;
 }
 
 /** Keep {@link report} up to date, until the returned function is called. */
@@ -155,10 +157,13 @@ export function followVerdicts(folder: string, written: Written | null): () => v
   const stopped = new AbortController();
   const startedAt = performance.now();
   const prefix = commonPrefix([folder, written?.prefix ?? folder]);
+  let isAwaited = written !== null;
   const read = async (): Promise<Report> => {
     try {
-      const verdicts = await readVerdicts(prefix, stopped.signal);
-      return { written, notes: notesOf(verdicts, folder, written, performance.now() - startedAt), problem: "" };
+      const waitedMs = performance.now() - startedAt;
+      const notes = notesOf(await readVerdicts(prefix, isAwaited ? waitedMs : 0, stopped.signal), folder, written, waitedMs);
+      isAwaited &&= notes.some(({ state }) => state === "waiting" || state === "silent");
+      return { written, notes, problem: "" };
     } catch (error) {
       return { written, notes: [], problem: `The verdicts of applications could not be read. ${failure(error)}` };
     }

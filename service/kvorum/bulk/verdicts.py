@@ -1,11 +1,12 @@
 """Read the applications' verdicts on their settings."""
 
 from msgspec import Raw, Struct
+from msgspec.structs import replace
 
 from kvorum.client.request import Query, Response, decoded
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire.calls import read_call
-from kvorum.schemas.verdicts import Verdict
+from kvorum.schemas.verdicts import CONNECTIONS_HEADER, Verdict
 
 
 class _Verdicts[T](Struct):
@@ -20,7 +21,15 @@ def _verdicts_in(response: Response) -> list[Verdict]:
 
 
 def read_verdicts(
-    client: ToolClient, query: Query, timeout_s: float | None = None, *, stale: bool = False
+    client: ToolClient,
+    query: Query,
+    timeout_s: float | None = None,
+    *,
+    stale: bool = False,
+    connections: bool = False,
 ) -> list[Verdict]:
+    """With ``connections``, the node asks its peers, and sets ``is_connected``."""
     call = read_call("verdicts", "/verdicts", _verdicts_in, query, stale=stale)
+    if connections:
+        call = replace(call, headers=(*call.headers, (CONNECTIONS_HEADER.lower(), "true")))
     return client.executor.run(call, timeout_s)

@@ -40,6 +40,7 @@ _EXIT_KINDS: dict[int, str] = {
     Exit.UNKNOWN: "unknown",
     Exit.REJECTED: "rejected",
     Exit.INCOMPLETE: "incomplete",
+    Exit.NO_VERDICT: "no-verdict",
     Exit.INTERRUPTED: "interrupted",
 }
 """The JSON ``kind`` of an error that does not come from the client, by exit code."""
@@ -58,7 +59,7 @@ class CommandFailed(ToolError):
 
 
 class SettingsRejected(CommandFailed):
-    """An application rejects the result of a command that has made all of its writes."""
+    """A command has made all of its writes, but an application rejects them, or may do so."""
 
 
 def as_failure(error: ClientError | ToolError) -> CommandFailed:

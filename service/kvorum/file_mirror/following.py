@@ -2,7 +2,7 @@
 
 It differs from a mirror with a type in four ways:
 
-- It reports a validation as pending once it is slow, and a broken check as "cannot check".
+- It reports a broken check as "cannot check".
 - It starts with the cluster's copy, so that it has valid content on which to test the check.
 - It waits for valid keys instead of failing to start.
 - Its copy has the keys that were chosen for the file, and so never a part of an import.
@@ -11,7 +11,6 @@ It differs from a mirror with a type in four ways:
 import re
 from collections.abc import Callable, Iterable
 from threading import RLock, Timer
-from time import monotonic
 from typing import Any, NamedTuple, override
 
 from msgspec.structs import replace
@@ -32,8 +31,6 @@ from kvorum.schemas.verdicts import StoredVerdict, is_record
 RELEASE = "mirror"
 ANONYMOUS = "kvorum"
 """The application's name if the client has no user."""
-PENDING_AFTER_S = 0.3
-"""Reporting it can take another 0.7 s, and a writer waits for 2 s unless it is reported."""
 _HEARTBEAT_S = 5
 
 type Validate = Callable[[list[KeyValue]], Checked]
@@ -153,17 +150,12 @@ class _Worker(MirrorWorker):
         self._chosen_version: Version | None = None
         self._report: ValidationReport | None = None
         self._submitted: ValidationReport | None = None
-        self._arrived_revision = 0
-        self._behind_since_s: float | None = None
         self._retry: Timer | None = None
         self._failures = 0
 
     @override
     def read(self, timeout_s: float | None = None) -> list[Callback]:
         state = self._mirror.state
-        with self._lock:
-            self._arrived_revision = 0
-            self._behind_since_s = None
         self._listener.interrupted()
         try:
             if self._mirror.type_name and self._recorder is None:
@@ -192,18 +184,8 @@ class _Worker(MirrorWorker):
 
     @override
     def note_arrival(self, change: Change) -> None:
-        if all(is_record(event.key) for event in change.events):
-            return
-        self._listener.arrived(change)
-        with self._lock:
-            self._arrived_revision = change.revision
-            if self._recorder is not None and self._behind_since_s is None:
-                self._behind_since_s = monotonic()
-                _after(PENDING_AFTER_S, self._record)
-
-    @override
-    def _report_pending(self, changes: list[Change]) -> None:
-        """Do nothing, because a timer measures each validation."""
+        if not all(is_record(event.key) for event in change.events):
+            self._listener.arrived(change)
 
     @override
     def _submit_report(self) -> None:
@@ -212,15 +194,15 @@ class _Worker(MirrorWorker):
             return
         with self._lock:
             self._report = state.report
-            if state.progress.newest.revision >= self._arrived_revision:
-                self._behind_since_s = None
             self._listener.validated(state.progress)
             self._record()
         if state.has_accepted and not state.is_unchecked:
             self._failures = 0
         elif self._retry is None:
             self._failures += 1
-            self._retry = _after(retry_delay_s(self._failures), self._read_again)
+            retry = self._retry = Timer(retry_delay_s(self._failures), self._read_again)
+            retry.daemon = True
+            retry.start()
 
     def _read_again(self) -> None:
         self._retry = None
@@ -239,19 +221,11 @@ class _Worker(MirrorWorker):
         with self._lock:
             if self._recorder is None or self._report is None or self.is_stopped:
                 return
-            report = self._complete(self._report)
+            verdict = replace(self._report.verdict, user=self._user)
+            report = ValidationReport(verdict, self._chosen, self._chosen_version)
             if report != self._submitted:
                 self._submitted = report
                 self._recorder.submit(report)
-
-    def _complete(self, report: ValidationReport) -> ValidationReport:
-        since_s = self._behind_since_s
-        is_slow = since_s is not None and monotonic() - since_s >= PENDING_AFTER_S
-        # A writer must not wait for a check that is known to be broken.
-        is_pending = is_slow and not report.verdict.unchecked_revision
-        pending_revision = self._arrived_revision if is_pending else 0
-        verdict = replace(report.verdict, pending_revision=pending_revision, user=self._user)
-        return ValidationReport(verdict, self._chosen, self._chosen_version)
 
     def record_copy(self, keys: SavedKeys) -> None:
         """Store a copy without a verdict."""
@@ -265,13 +239,6 @@ class _Worker(MirrorWorker):
         self.close()
         if self._recorder and self._submitted and not self._executor.is_closed:
             self._recorder.flush(self._submitted)
-
-
-def _after(delay_s: float, work: Callable[[], None]) -> Timer:
-    timer = Timer(delay_s, work)
-    timer.daemon = True
-    timer.start()
-    return timer
 
 
 class FileMirror(Mirror[bytes]):

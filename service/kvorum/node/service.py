@@ -1,13 +1,13 @@
 """``KvService``, the interface of a node to its REST and gRPC front ends."""
 
 from asyncio import Future
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
-from kvorum.errors import Conflict, KvorumError, NoLeader
+from kvorum.errors import Conflict, KvorumError, NoLeader, PermissionDenied
 from kvorum.mvcc.commands import Access
-from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome, single_key
 from kvorum.mvcc.users.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AuthAdmin
@@ -26,6 +26,7 @@ from kvorum.node.kv.take_backs import TakeBacks
 from kvorum.node.kv.verdicts import find_verdicts
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import ReadWriteService
+from kvorum.node.status.mirrors import ConnectedMirrors
 from kvorum.node.status.overview import Overviews
 from kvorum.node.status.views import (
     ClusterInfo,
@@ -214,15 +215,35 @@ class KvService(ReadWriteService):
             self._auditor.record_read("changes", (EVERYTHING,))
         return frames
 
-    async def verdicts(self, keys: KeyRange, *, stale: bool = False) -> list[Verdict]:
-        """Return the applications' verdicts on a range, as far as the caller may read it."""
+    async def verdicts(
+        self, keys: KeyRange, *, stale: bool = False, connections: bool = False
+    ) -> list[Verdict]:
+        """Return the applications' verdicts on a range, as far as the caller may read it.
+
+        With ``connections``, the peers are asked which mirrors are connected to them.
+        """
+        mirrors = ConnectedMirrors()
+        if connections:
+            mirrors = await self._status.reports.connected_mirrors()
         if stale:
             self.check_age()
         else:
             await self.catch_up()
-        verdicts = await find_verdicts(self._machine, keys, self._permissions.may_read)
+        may_read = self._permissions.may_read
+        verdicts = await find_verdicts(self._machine, keys, may_read, mirrors.has)
         self._restrictions.check()
         return verdicts
+
+    def connect_mirror(self, verdict_key: bytes) -> Callable[[], None]:
+        """Count the caller as a connected mirror, until it calls the returned function.
+
+        A caller that may not write the verdict is not counted, because writers would wait in vain.
+        """
+        try:
+            self._permissions.check_keys(Access.WRITE, single_key(verdict_key))
+        except PermissionDenied:
+            return lambda: None
+        return self._status.reports.own.mirrors.add(verdict_key)
 
     # --- Membership --------------------------------------------------------------------
 

@@ -21,10 +21,11 @@ from kvorum.util.text import ELLIPSIS, printable
 RECORDS = "_mirrors/"
 COPY = "copy/"
 VERDICT = "verdict/"
-PENDING_S_MAX = 90
-"""The longest that a writer waits for a pending validation."""
-PENDING_LAPSE_S = 10
-"""A validation counts as pending for this long after its verdict was written or renewed."""
+CONNECTED_WAIT_S = 90
+"""The longest that a writer waits for the verdict of a mirror that is connected."""
+VERDICT_KEY_HEADER = "X-Kvorum-Verdict-Key"
+CONNECTIONS_HEADER = "X-Kvorum-Connections"
+"""These two are headers because a node of 0.16.0 rejects unknown query parameters."""
 
 _RECORD_KEY = re.compile(f"{RECORDS}[^@]*@[^/]+/({COPY}|{VERDICT}).+/", re.DOTALL)
 _VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}([^/]+)/(?:@([^/]+)/)?")
@@ -66,9 +67,9 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     ``digest`` identifies them among workers. ``copy_revision`` and ``copy_digest`` identify the
     newest copy that was complete after this write.
 
-    A mirror that has no verdict on newer settings names their revision in ``pending_revision``
-    while it validates them, or in ``unchecked_revision`` if its check does not work. The other
-    fields then still describe its last verdict, whose ``revision`` is 0 if there was none.
+    A mirror whose check does not work names the revision of the newer settings in
+    ``unchecked_revision``. The other fields then still describe its last verdict, whose
+    ``revision`` is 0 if there was none.
     """
 
     revision: int
@@ -81,7 +82,6 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     digest: int = 0
     copy_revision: int = 0
     copy_digest: int = 0
-    pending_revision: int = 0
     unchecked_revision: int = 0
     user: str = ""
 
@@ -122,8 +122,12 @@ class Verdict(Struct, frozen=True, rename="camel"):
     has_all_changesets: Annotated[
         bool, Meta(description="Whether the settings are rejected, and `changesets` omits none.")
     ] = False
-    is_pending: Annotated[
-        bool, Meta(description="Whether the application is still validating newer settings.")
+    is_connected: Annotated[
+        bool | None,
+        Meta(
+            description=f"With `{CONNECTIONS_HEADER}`: whether a mirror that gives this verdict "
+            "has a watch open. Null if a member has not responded. False without that header."
+        ),
     ] = False
     cannot_check: Annotated[
         bool,

@@ -25,14 +25,12 @@ from kvorum.client import (
     TypeMismatch,
     txn,
 )
-from kvorum.client.aio import mirror as async_mirror
 from kvorum.client.aio import recorder as async_recorder
 from kvorum.client.mirrors import mirror_record, recorder_plan
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.mirrors.mirror_record import MirrorRecord, Version
 from kvorum.client.mirrors.mirror_report import ValidationReport
 from kvorum.client.settings import KvorumSettingsSource
-from kvorum.client.sync import mirror as sync_mirror
 from kvorum.client.sync import recorder as sync_recorder
 from kvorum.client.wire import calls
 from kvorum.schemas.verdicts import StoredVerdict
@@ -493,28 +491,3 @@ def test_a_put_without_a_record_asks_once(
 def test_a_type_that_cannot_be_loaded_is_a_usage_error(url: str, name: str) -> None:
     words = ("import", "-", "--format", "env", "--prefix", "a/", "--type", name)
     assert "--type" in CommandLine(url)(*words, stdin=b"a=1", code=2).err
-
-
-async def test_a_slow_validation_is_pending_before_it_starts(
-    client: Any, prefix: str, other: Client, url: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    def is_pending() -> bool:
-        [verdict] = httpx.get(f"{url}/verdicts", params={"prefix": prefix}).json()["verdicts"]
-        return verdict["isPending"]
-
-    @dataclass
-    class Slow:
-        rate: int
-
-        def __post_init__(self) -> None:
-            if self.rate == 2:
-                seen.append(is_pending())
-
-    seen: list[bool] = []
-    for module in (sync_mirror, async_mirror):
-        monkeypatch.setattr(module, "_PENDING_VALIDATION_S", 0)
-    async with entered(client.mirror(prefix, type=Slow, application=V1)):
-        other.put(f"{prefix}rate", 2)
-        await soon(lambda: seen)
-        assert seen[0]
-        await soon(lambda: not is_pending())

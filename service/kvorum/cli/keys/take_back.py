@@ -7,7 +7,7 @@ from msgspec.structs import replace
 
 from kvorum.cli.errors import SettingsRejected
 from kvorum.cli.keys.verdict_texts import by_release, listed, name_of, pinned, problems_of
-from kvorum.cli.keys.verdict_wait import VerdictWait, Write, release_name
+from kvorum.cli.keys.verdict_wait import VerdictWait, Write, record_of, release_name
 from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.shell_commands import Invocation
 from kvorum.cli.signals import graceful_termination
@@ -52,9 +52,9 @@ class TakeBackCommand:
         ruled_out: set[tuple[str, ...]] = set()  # records whose rejection has another cause
         for verdicts in self._wait.poll(self._write):
             rejections = list(filter(self._write.is_rejected_by, verdicts))
-            if self._write.changeset and not ruled_out.issuperset(map(_record_of, rejections)):
+            if self._write.changeset and not ruled_out.issuperset(map(record_of, rejections)):
                 self._run(rejections, verdicts)
-                ruled_out.update(map(_record_of, rejections))
+                ruled_out.update(map(record_of, rejections))
         return verdicts
 
     def check_repeat(self) -> None:
@@ -122,21 +122,17 @@ class TakeBackCommand:
     def _describe(self, rejections: list[Verdict], verdicts: list[Verdict]) -> str:
         """Word some rejections. All ``verdicts`` show which releases have several types."""
         names = {
-            _record_of(verdict): name_of(verdict, release)
+            record_of(verdict): name_of(verdict, release)
             for release in by_release(verdicts)
             for verdict in release
         }
         texts = []
         for verdict in rejections:
-            name = names.get(_record_of(verdict)) or release_name(verdict)
+            name = names.get(record_of(verdict)) or release_name(verdict)
             is_cause = verdict.is_caused_by(self._write.changeset)
             what = "this change" if is_cause else f"the settings below {verdict.prefix}"
             texts.append(f"{name} rejects {what}: {problems_of(verdict)}")
         return "; ".join(texts) or "an application has rejected this change"
-
-
-def _record_of(verdict: Verdict) -> tuple[str, ...]:
-    return verdict.prefix, verdict.application, verdict.release, verdict.type
 
 
 def _why_it_stays(result: TakeBackResult) -> str:

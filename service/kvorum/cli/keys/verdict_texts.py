@@ -7,7 +7,7 @@ from kvorum.cli.keys.verdict_wait import Write, release_name
 from kvorum.cli.output import LISTED_MAX
 from kvorum.cli.shell_commands import Invocation, option
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.verdicts import PENDING_S_MAX, ListedChangeset, Remark, Verdict
+from kvorum.schemas.verdicts import CONNECTED_WAIT_S, ListedChangeset, Remark, Verdict
 from kvorum.util.text import ELLIPSIS, printable
 
 
@@ -48,8 +48,8 @@ def describe_release(release: list[Verdict], write: Write, invocation: Invocatio
 def _missing_verdict(verdict: Verdict, name: str) -> str:
     if verdict.cannot_check:
         return f"{name} cannot check this change, and does not use it yet. See its log."
-    if verdict.is_pending:
-        return f"no verdict from {name} within {PENDING_S_MAX} s. It is still validating."
+    if verdict.is_connected:
+        return f"no verdict from {name} within {CONNECTED_WAIT_S} s, although it is connected."
     return f"no verdict from {name}. It may have stopped."
 
 

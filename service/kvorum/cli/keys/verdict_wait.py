@@ -10,13 +10,13 @@ from kvorum.bulk.verdicts import read_verdicts
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import ClientError, Refused
 from kvorum.client.request import Query
-from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.verdicts import PENDING_S_MAX, Verdict
+from kvorum.client.tool_client import ToolClient, is_unknown_route
+from kvorum.schemas.verdicts import CONNECTED_WAIT_S, RecordName, Verdict
 from kvorum.util.text import common_prefix, printable
 
 WAIT_S = 2.0
 _POLL_S = 0.05
-_PENDING_POLL_S = 0.2
+_SLOW_POLL_S = 0.2
 _PROGRESS_S = 10
 
 
@@ -60,15 +60,19 @@ class Write(Struct):
 class VerdictWait:
     """Waits for the verdicts on a command's writes.
 
-    The limit is ``WAIT_S``, or ``PENDING_S_MAX`` while a mirror reports that it is validating. A
-    failed read is retried until then. With ``as_json``, it shows no progress, so that an error is
-    alone on stderr.
+    A verdict outlives its mirror, so the wait for a missing one ends after ``WAIT_S``. It continues
+    while that mirror is connected, up to ``CONNECTED_WAIT_S``. With ``as_json``, it shows no
+    progress, so that an error is alone on stderr.
     """
 
     def __init__(self, client: ToolClient, console: Console, *, as_json: bool) -> None:
         self.client = client
         self._console = console
         self._as_json = as_json
+        self.unanswered: list[Verdict] = []
+        """The old verdicts of the mirrors that were, or may have been, running in the last wait."""
+        self.error: ClientError | None = None
+        """The failed read that has ended the last wait."""
 
     def verdicts(self, write: Write) -> list[Verdict]:
         """Return the verdicts once all of them cover the write, or else at the time limit."""
@@ -79,31 +83,73 @@ class VerdictWait:
         """Yield the verdicts after each read, until all cover the write or the time is up."""
         executor = self.client.executor
         started_s = executor.clock()
-        pending: list[Verdict] = []
+        limit_s = WAIT_S
         progress_s = math.inf if self._as_json else WAIT_S
+        running: dict[RecordName, Verdict] = {}  # Those that were connected, and have not answered.
+        self.unanswered = []
+        self.error = None
         while True:
-            limit_s = PENDING_S_MAX if pending else WAIT_S
             waited_s = executor.clock() - started_s  # A command that was suspended reads again.
             try:
-                verdicts = read_verdicts(self.client, write.selection, WAIT_S)
+                # Most verdicts come sooner, and a read with connections involves all members.
+                is_late = waited_s >= WAIT_S / 2
+                verdicts = read_verdicts(self.client, write.selection, connections=is_late)
             except ClientError as error:
-                if isinstance(error, Refused) or executor.clock() - started_s >= limit_s:
-                    self._warn(f"warning: cannot read the applications' verdicts: {error}")
+                if self._gives_up(error, executor.clock() - started_s):
                     return
             else:
                 verdicts = list(filter(write.affects, verdicts))
                 yield verdicts
                 awaited = [verdict for verdict in verdicts if not write.is_covered_by(verdict)]
-                pending = [verdict for verdict in awaited if verdict.is_pending]
-                if not awaited or waited_s >= (PENDING_S_MAX if pending else WAIT_S):
+                self.unanswered = _unanswered(running, verdicts, write)
+                if any(map(_may_be_validating, awaited)):
+                    limit_s = min(waited_s + WAIT_S, CONNECTED_WAIT_S)
+                if not awaited or waited_s >= limit_s:
                     return
-            if waited_s >= progress_s:
+            if self.unanswered and waited_s >= progress_s:
                 progress_s = waited_s + _PROGRESS_S
-                self._warn(_progress(pending, waited_s))
-            executor.pause(_POLL_S if waited_s < WAIT_S else _PENDING_POLL_S)
+                self._warn(_progress(self.unanswered, waited_s))
+            executor.pause(_POLL_S if waited_s < WAIT_S else _SLOW_POLL_S)
+
+    def _gives_up(self, error: ClientError, waited_s: float) -> bool:
+        """Return whether a failed read ends the wait."""
+        if is_unknown_route(error):  # Such a node has no verdicts.
+            self._warn(f"warning: cannot read the applications' verdicts: {error}")
+            return True
+        limit_s = CONNECTED_WAIT_S if self.unanswered else self.client.executor.limits.timeout_s
+        if isinstance(error, Refused) or waited_s >= limit_s:
+            self.error = error
+        return self.error is not None
 
     def _warn(self, text: str) -> None:
         self._console.warn(printable(text))
+
+
+def _may_be_validating(verdict: Verdict) -> bool:
+    return verdict.is_connected is not False and not verdict.cannot_check
+
+
+def _unanswered(
+    running: dict[RecordName, Verdict], verdicts: list[Verdict], write: Write
+) -> list[Verdict]:
+    """Update ``running``, and return its verdicts and those whose connection is unknown.
+
+    A mirror that disconnects without a verdict stays in it, because the write may have crashed it.
+    """
+    unknown = []
+    for verdict in verdicts:
+        record = record_of(verdict)
+        if write.is_covered_by(verdict):
+            running.pop(record, None)
+        elif verdict.is_connected or record in running:
+            running[record] = verdict
+        elif verdict.is_connected is None:
+            unknown.append(verdict)
+    return [*running.values(), *unknown]
+
+
+def record_of(verdict: Verdict) -> RecordName:
+    return RecordName(verdict.prefix, verdict.application, verdict.release, verdict.type)
 
 
 def release_name(verdict: Verdict) -> str:
@@ -112,6 +158,10 @@ def release_name(verdict: Verdict) -> str:
     return f"{verdict.application} {verdict.release}{user}"
 
 
-def _progress(pending: list[Verdict], waited_s: float) -> str:
-    names = ", ".join(sorted({release_name(verdict) for verdict in pending}))
-    return f"waiting for {names} to validate the settings ({waited_s:.0f} of {PENDING_S_MAX} s)"
+def release_names(verdicts: list[Verdict]) -> str:
+    return ", ".join(sorted(set(map(release_name, verdicts))))
+
+
+def _progress(awaited: list[Verdict], waited_s: float) -> str:
+    names = release_names(awaited)
+    return f"waiting for {names} to validate the settings ({waited_s:.0f} of {CONNECTED_WAIT_S} s)"

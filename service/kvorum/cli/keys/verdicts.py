@@ -12,7 +12,7 @@ from kvorum.cli.keys.verdict_texts import (
     name_of,
     pinned,
 )
-from kvorum.cli.keys.verdict_wait import VerdictWait, Write
+from kvorum.cli.keys.verdict_wait import VerdictWait, Write, release_names
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import Compacted
@@ -38,9 +38,10 @@ def check_verdicts(
     """Wait for the verdicts on a write to ``keys`` or below ``prefix``, and print them to stderr.
 
     Give the ``revision`` of a single write, or the ``run`` of a command that can have several.
-    Without --keep-rejected, a rejection raises ``SettingsRejected``. If the write has caused it,
-    a node takes it back first, unless it ``is_undo`` itself. That runs inside ``taking_back``. If
-    the write ``is_repeat`` of a request that was taken back, it fails as that did.
+    Without --keep-rejected, a rejection raises ``SettingsRejected``, and so does the silence of a
+    running mirror. If the write has caused a rejection, a node takes it back first, unless it
+    ``is_undo`` itself. That runs inside ``taking_back``. If the write ``is_repeat`` of a request
+    that was taken back, it fails as that did.
 
     ``print_result`` is for a result with an undo. It is called before the verdicts are printed, but
     after any take-back, which leaves the ``run`` without an undo.
@@ -70,15 +71,31 @@ def check_verdicts(
         raise
     print_result()
     _flush(console)
-    if not verdicts:
-        return
-    invocation = pinned(arguments.invocation, client)
     for release in by_release(verdicts):
+        invocation = pinned(arguments.invocation, client)
         for line in describe_release(release, write, invocation):
             console.warn(printable(line))
     if not arguments.keep_rejected and any(map(write.is_rejected_by, verdicts)):
         text = "the change is stored, but an application rejects its settings"
         raise SettingsRejected(Exit.REJECTED, text)
+    _check_answered(wait, arguments, console, "the change is stored")
+
+
+def _check_answered(
+    wait: VerdictWait, arguments: CommandArguments, console: Console, outcome: str
+) -> None:
+    """Fail if it is unknown whether the running applications accept their settings."""
+    if wait.error is not None:
+        problem = f"the applications' verdicts cannot be read: {wait.error}"
+    elif wait.unanswered:
+        problem = f"there is no verdict from {release_names(wait.unanswered)}"
+    else:
+        return
+    if not arguments.keep_rejected:
+        hint = "A later rejection takes nothing back. `kvorum status` will show it."
+        raise SettingsRejected(Exit.NO_VERDICT, f"{outcome}, but {problem}", hint=hint)
+    if wait.error is not None:
+        console.warn(printable(f"warning: {problem}"))
 
 
 def is_rejected(client: ToolClient, run: MultiWrite, prefix: str) -> bool:
@@ -117,6 +134,7 @@ def check_deployed(
     if rejections and not arguments.keep_rejected:
         text = "nothing has changed, and an application still rejects its settings"
         raise SettingsRejected(Exit.REJECTED, text)
+    _check_answered(wait, arguments, console, "nothing has changed")
 
 
 def _flush(console: Console) -> None:

@@ -181,7 +181,8 @@ MESSAGE = optional(
     default="",
 )
 KEEP_REJECTED = flag(
-    "--keep-rejected", "keep the change, and succeed, even if a running application rejects it"
+    "--keep-rejected",
+    "keep the change, and succeed, even if a running application rejects it or gives no verdict",
 )
 REQUEST_ID = optional(
     "--request-id ID",

@@ -8,8 +8,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Self
 
-from msgspec.structs import replace
-
 from kvorum.client.aio.background import (
     CLEANUP_TIMEOUT_S,
     Background,
@@ -37,7 +35,6 @@ from kvorum.client.request import to_seconds
 from kvorum.client.typed_settings.fields import Checked
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
-from kvorum.schemas.verdicts import is_record
 
 _TURN_S = 1e-6
 """A pause that only lets other work run."""
@@ -45,8 +42,6 @@ _TURNS_PER_READ = 5
 """The pauses within which a watch reads a change that has already arrived."""
 _SLOW_VALIDATION_S = 0.002
 """After a validation that takes longer, a mirror waits as long for further changes."""
-_PENDING_VALIDATION_S = 0.5
-"""After a validation that takes longer, the next is reported as pending, so that writers wait."""
 _BURST_MAX_S = 0.1
 """The longest that a change waits for the end of its burst."""
 
@@ -119,14 +114,6 @@ class _Bursts:
             await wait_for(self._ended, CLEANUP_TIMEOUT_S)
 
 
-def _last_write(changes: list[Change]) -> int:
-    """Return the last revision that changes a setting, or 0 if all change only records."""
-    for change in reversed(changes):
-        if not all(is_record(event.key) for event in change.events):
-            return change.revision
-    return 0
-
-
 class MirrorWorker(Worker):
     """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
 
@@ -141,7 +128,6 @@ class MirrorWorker(Worker):
         self._state = state
         self._watch: Watch | None = None
         self._quiet_s = 0.0
-        self._validation_s = 0.0  # How long the last one took, including any waits.
         self._waiting: list[asyncio.Event] = []  # One for each call of catch_up().
         self._recorder: Recorder | None = None
         if state.record is not None:
@@ -154,9 +140,7 @@ class MirrorWorker(Worker):
         items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
         if self.is_stopped:
             return []
-        start_s = lease_clock()
         checked = self._state.load(items, pages.revision)
-        self._validation_s = lease_clock() - start_s
         copies: list[SavedKeys] = []
         if checked.error is not None and self._recorder is not None:
             copies = await self._recorder.read_copies(timeout_s)
@@ -193,10 +177,24 @@ class MirrorWorker(Worker):
             callbacks = self.preloaded
             self.preloaded = None
             return callbacks
-        callbacks = await self.read()
+        callbacks = await self._read_while_connected()
         if self._state.error is not None and not self._state.has_accepted:
             self._fail_start(self._state.error)  # A default must not hide invalid keys.
         return callbacks if self.failure is None else []
+
+    async def _read_while_connected(self) -> list[Callback]:
+        """Read with a watch open, so that writers wait for the verdict of a running mirror."""
+        record = self._state.record
+        if record is None or self._state.report is None:
+            return await self.read()
+        watch = Watch(self._executor, record.presence(), timeout_s=None, outage_s=0)
+        try:
+            await watch.open()
+        except ClientError:  # The node may only lack room for a watch. The next one reports that.
+            await watch.close()
+            return await self.read()
+        async with watch:
+            return await self.read()
 
     async def _submit_report(self) -> None:
         if self._recorder and self._state.report and self.failure is None and not self.is_stopped:
@@ -241,30 +239,17 @@ class MirrorWorker(Worker):
                     raise Unavailable("its watch was interrupted") from None
                 if not changes:
                     return
-                await self._report_pending(changes)
                 await self._apply(changes)
         finally:
             await bursts.close()
-
-    async def _report_pending(self, changes: list[Change]) -> None:
-        """Report a validation that is likely to be slow. Later, it may block the event loop."""
-        report = self._state.report
-        if self._recorder is None or report is None or self._validation_s < _PENDING_VALIDATION_S:
-            return
-        if revision := _last_write(changes):
-            verdict = replace(report.verdict, pending_revision=revision)
-            await self._recorder.submit_and_wait(report._replace(verdict=verdict))
 
     async def _apply(self, changes: list[Change]) -> None:
         """Validate a burst once. If that finds a new error, bisect it for the last valid keys."""
         if self.is_stopped:
             return
-        start_s = lease_clock()
         start_cpu_s = time.thread_time()
         callbacks = self._state.apply(changes)
         spent_s = time.thread_time() - start_cpu_s
-        if _last_write(changes):
-            self._validation_s = lease_clock() - start_s
         self._quiet_s = spent_s if spent_s > _SLOW_VALIDATION_S else 0
         if callbacks is not None:
             await self._submit_report()

@@ -31,7 +31,7 @@ from kvorum.client.wire.feeds import Pager
 from kvorum.util.text import printable
 
 FLUSH_S = 1.0
-"""How long a start, a stop or a slow validation waits for the record."""
+"""How long a start or a stop waits for the record."""
 
 _log = logging.getLogger("kvorum.client")
 _random = SystemRandom()
@@ -48,7 +48,6 @@ class Recorder:
         self._is_stopped = is_stopped
         self._background = Background()
         self._changed = asyncio.Event()
-        self._attempted = asyncio.Event()
         self._latest: ValidationReport | None = None
         self._state = plan.RecorderState(record)
         self._logged: set[str] = set()  # The kinds of failure since the last success.
@@ -78,12 +77,6 @@ class Recorder:
             self._background.start(self._work, f"kvorum: the record of {self._record.name}")
         else:
             self._changed.set()
-
-    async def submit_and_wait(self, report: ValidationReport) -> None:
-        """Record a report before work that blocks the event loop, unless that takes too long."""
-        self._attempted.clear()
-        await self.submit(report)
-        await wait_for(self._attempted, FLUSH_S)
 
     async def record_once(self, report: ValidationReport) -> None:
         """Record a report before this returns, within the client's timeout, and start nothing."""
@@ -119,7 +112,6 @@ class Recorder:
             if not state.is_failing:
                 self._logged.discard("outage")
             if isinstance(step, plan.Idle):
-                self._attempted.set()
                 return
             if deadline_s < math.inf:
                 outcome = await self._in_foreground(step, deadline_s)

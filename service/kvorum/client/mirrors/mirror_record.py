@@ -33,7 +33,8 @@ from kvorum.client.errors import InvalidRequest
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.model import KeyValue
 from kvorum.client.wire.calls import Range
-from kvorum.schemas.verdicts import COPY, VERDICT, StoredVerdict, record_folder
+from kvorum.client.wire.feeds import WatchFeed, WatchOptions
+from kvorum.schemas.verdicts import COPY, VERDICT, VERDICT_KEY_HEADER, StoredVerdict, record_folder
 from kvorum.util.text import printable
 
 VERDICT_TTL_S = 300
@@ -97,7 +98,7 @@ def decode_verdict(item: KeyValue | None) -> StoredVerdict | None:
     if item is not None:
         with suppress(ValueError, RecursionError, msgspec.DecodeError):
             verdict = msgspec.json.decode(item.raw, type=StoredVerdict)
-            newest = max(verdict.revision, verdict.pending_revision, verdict.unchecked_revision)
+            newest = max(verdict.revision, verdict.unchecked_revision)
             return verdict if _is_plausible(newest, item) else None
     return None
 
@@ -126,9 +127,18 @@ class MirrorRecord:
         self.copies = f"{self._release_copies}{type_folder}"
 
     @property
+    def watch_header(self) -> tuple[str, str]:
+        """The header by which a node knows that a watch belongs to a worker of this record."""
+        return VERDICT_KEY_HEADER.lower(), quote(self.verdict_key)
+
+    @property
     def copy_ranges(self) -> list[Range]:
         """The copies that a worker can start from, which are all those of its release."""
         return [Range(prefix=self._release_copies)]
+
+    def presence(self) -> WatchFeed:
+        """Return the feed of a watch that only shows that a worker is connected."""
+        return WatchFeed(WatchOptions(prefix=self.prefix, puts=False, headers=(self.watch_header,)))
 
     def newest_copies(self, items: Iterable[KeyValue]) -> list[StoredCopy]:
         """Return the newest complete copy of each type, from keys in order."""

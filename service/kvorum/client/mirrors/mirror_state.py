@@ -140,7 +140,10 @@ class MirrorState[T]:
     def feed(self, pulse: Pulse) -> WatchFeed:
         """Return the feed of the changes after the last ones that were applied."""
         options = WatchOptions(
-            prefix=self.prefix, from_revision=self._read_revision + 1, heartbeat_s=self._heartbeat_s
+            prefix=self.prefix,
+            from_revision=self._read_revision + 1,
+            heartbeat_s=self._heartbeat_s,
+            headers=() if self.record is None else (self.record.watch_header,),
         )
         return _MirrorFeed(options, pulse)
 

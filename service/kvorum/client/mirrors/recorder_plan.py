@@ -21,14 +21,11 @@ A check reads the whole record, renews its leases, and writes what it lacks, wit
 worker also checks when it starts, every ``CHECK_S``, and when it stops with an unrecorded change.
 That repairs a record that was deleted, or replaced by a restore.
 
-A worker without a verdict on the newest keys can report that it is pending or cannot check. Any
-worker's verdict on those keys replaces such a state, and "cannot check" replaces "pending". Each
-worker that is pending checks often, and renews the verdict. So that state lapses soon after the
-last such worker has stopped or was killed, and no worker has to withdraw it.
+A worker whose check does not work reports that it cannot check the newest keys. Any worker's
+verdict on those keys replaces that state.
 """
 
 import math
-from enum import IntEnum, auto
 from typing import Literal, NamedTuple, assert_never
 
 from msgspec import Struct
@@ -55,8 +52,6 @@ VALUE_BYTES = 256 << 10
 """Well below the default limit for values. It is divided by 4 whenever the cluster rejects it."""
 _VALUE_BYTES_MIN = 256  # Ends that shrinking, because a verdict must still fit.
 _VERDICT_RENEWAL_S = 120  # With the wait for the next check, still within VERDICT_TTL_S.
-_PENDING_CHECK_S = 4.0
-_PENDING_RENEWAL_S = 2  # With the wait for the next check, well within PENDING_LAPSE_S.
 _COPY_RENEWAL_S = 86_400  # A small part of COPY_TTL_S, and each renewal is a request.
 _SLOT_S = 0.2  # Longer than a usual write, so that the next slot finds it done.
 _SLOT_S_MAX = 5.0  # Bounds how long a slow cluster makes the workers defer.
@@ -70,17 +65,11 @@ class Stored(NamedTuple):
     copy: Version | None
 
 
-class _State(IntEnum):
-    PENDING = auto()
-    UNCHECKED = auto()
-    FINISHED = auto()
-
-
 class _Progress(NamedTuple):
-    """How far the validation of the newest keys that a verdict mentions has come."""
+    """The newest keys that a verdict mentions, and whether they could be checked."""
 
     revision: int
-    state: _State
+    is_checked: bool
 
 
 class RecorderState(Struct, frozen=True):
@@ -235,8 +224,7 @@ def next_step(state: RecorderState, outcome: Outcome, inputs: Inputs) -> Decisio
             decision = _after_failure(state, outcome, inputs)
         case _:
             assert_never(outcome)
-    state, step = decision
-    return _check_while_pending(state, inputs), step
+    return decision
 
 
 def is_outdated(revision: int, copies: list[SavedKeys]) -> bool:
@@ -279,12 +267,6 @@ def _check(state: RecorderState, inputs: Inputs) -> Decision:
 
 def _check_soon(state: RecorderState, inputs: Inputs) -> RecorderState:
     return replace(state, check_s=min(state.check_s, _time_within(RETRY_S, inputs)))
-
-
-def _check_while_pending(state: RecorderState, inputs: Inputs) -> RecorderState:
-    if _is_pending(inputs.report) and state.check_s > inputs.now_s + _PENDING_CHECK_S:
-        return replace(state, check_s=_time_within(_PENDING_CHECK_S, inputs))
-    return state
 
 
 def _time_within(limit_s: float, inputs: Inputs) -> float:
@@ -353,7 +335,7 @@ def _has_verdict(stored: StoredVerdict | None, report: ValidationReport) -> bool
         return False
     own = _progress(report.verdict)
     recorded = _progress(stored)
-    return recorded >= own or recorded.state is own.state is _State.FINISHED
+    return recorded >= own or (recorded.is_checked and own.is_checked)
 
 
 def _is_recorded(stored: Stored, report: ValidationReport) -> bool:
@@ -361,15 +343,8 @@ def _is_recorded(stored: Stored, report: ValidationReport) -> bool:
 
 
 def _progress(verdict: StoredVerdict) -> _Progress:
-    return max(
-        _Progress(verdict.revision, _State.FINISHED),
-        _Progress(verdict.pending_revision, _State.PENDING),
-        _Progress(verdict.unchecked_revision, _State.UNCHECKED),
-    )
-
-
-def _is_pending(report: ValidationReport) -> bool:
-    return _progress(report.verdict).state is _State.PENDING
+    checked = _Progress(verdict.revision, is_checked=True)
+    return max(checked, _Progress(verdict.unchecked_revision, is_checked=False))
 
 
 def _contradicts(stored: StoredVerdict | None, report: ValidationReport) -> bool:
@@ -388,8 +363,7 @@ def _renewals(found: Found, stored: Stored, report: ValidationReport) -> list[Re
         renewals.append(Renewal(leases, _COPY_RENEWAL_S))
     is_own = report.gives_verdict and _has_verdict(stored.verdict, report)
     if is_own and found.verdict is not None and found.verdict.lease:
-        after_s = _PENDING_RENEWAL_S if _is_pending(report) else _VERDICT_RENEWAL_S
-        renewals.append(Renewal([found.verdict.lease], after_s))
+        renewals.append(Renewal([found.verdict.lease], _VERDICT_RENEWAL_S))
     return [renewal for renewal in renewals if renewal.leases]
 
 
@@ -417,7 +391,8 @@ def _write(state: RecorderState, stored: Stored, report: ValidationReport) -> Wr
     if stored.verdict is not None and stored.verdict.revision > verdict.revision:
         verdict = stored.verdict  # It is written again only to win the right to write the copy.
     if stored.verdict is not None:
-        verdict = _with_state(verdict, max(_progress(stored.verdict), _progress(report.verdict)))
+        newest = max(_progress(stored.verdict), _progress(report.verdict))
+        verdict = replace(verdict, unchecked_revision=0 if newest.is_checked else newest.revision)
     # The verdict is in the first transaction, and may name only a copy that is complete by then.
     complete = copy if len(parts) == 1 else stored.copy
     if complete is None:
@@ -428,15 +403,6 @@ def _write(state: RecorderState, stored: Stored, report: ValidationReport) -> Wr
     when, then = record.put_verdict(verdict, stored.mod_revision)
     batches = [Batch(when, [*then, *parts[0].then]), *parts[1:]]
     return Write(batches, report, Stored(0, verdict, copy), can_shrink)
-
-
-def _with_state(verdict: StoredVerdict, progress: _Progress) -> StoredVerdict:
-    revision, state = progress
-    return replace(
-        verdict,
-        pending_revision=revision if state is _State.PENDING else 0,
-        unchecked_revision=revision if state is _State.UNCHECKED else 0,
-    )
 
 
 def _after_write(state: RecorderState, wrote: Wrote, inputs: Inputs) -> Decision:

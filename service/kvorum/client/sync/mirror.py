@@ -9,8 +9,6 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any, Self
 
-from msgspec.structs import replace
-
 from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import (
     ClientError,
@@ -38,7 +36,6 @@ from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.typed_settings.fields import Checked
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
-from kvorum.schemas.verdicts import is_record
 
 _TURN_S = 1e-6
 """A pause that only lets other work run."""
@@ -46,8 +43,6 @@ _TURNS_PER_READ = 5
 """The pauses within which a watch reads a change that has already arrived."""
 _SLOW_VALIDATION_S = 0.002
 """After a validation that takes longer, a mirror waits as long for further changes."""
-_PENDING_VALIDATION_S = 0.5
-"""After a validation that takes longer, the next is reported as pending, so that writers wait."""
 _BURST_MAX_S = 0.1
 """The longest that a change waits for the end of its burst."""
 
@@ -120,14 +115,6 @@ class _Bursts:
             wait_for(self._ended, CLEANUP_TIMEOUT_S)
 
 
-def _last_write(changes: list[Change]) -> int:
-    """Return the last revision that changes a setting, or 0 if all change only records."""
-    for change in reversed(changes):
-        if not all(is_record(event.key) for event in change.events):
-            return change.revision
-    return 0
-
-
 class MirrorWorker(Worker):
     """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
 
@@ -142,7 +129,6 @@ class MirrorWorker(Worker):
         self._state = state
         self._watch: Watch | None = None
         self._quiet_s = 0.0
-        self._validation_s = 0.0  # How long the last one took, including any waits.
         self._waiting: list[threading.Event] = []  # One for each call of catch_up().
         self._recorder: Recorder | None = None
         if state.record is not None:
@@ -155,9 +141,7 @@ class MirrorWorker(Worker):
         items = [item for item in pages]  # noqa: C416, RUF100  # for sync
         if self.is_stopped:
             return []
-        start_s = lease_clock()
         checked = self._state.load(items, pages.revision)
-        self._validation_s = lease_clock() - start_s
         copies: list[SavedKeys] = []
         if checked.error is not None and self._recorder is not None:
             copies = self._recorder.read_copies(timeout_s)
@@ -194,10 +178,24 @@ class MirrorWorker(Worker):
             callbacks = self.preloaded
             self.preloaded = None
             return callbacks
-        callbacks = self.read()
+        callbacks = self._read_while_connected()
         if self._state.error is not None and not self._state.has_accepted:
             self._fail_start(self._state.error)  # A default must not hide invalid keys.
         return callbacks if self.failure is None else []
+
+    def _read_while_connected(self) -> list[Callback]:
+        """Read with a watch open, so that writers wait for the verdict of a running mirror."""
+        record = self._state.record
+        if record is None or self._state.report is None:
+            return self.read()
+        watch = Watch(self._executor, record.presence(), timeout_s=None, outage_s=0)
+        try:
+            watch.open()
+        except ClientError:  # The node may only lack room for a watch. The next one reports that.
+            watch.close()
+            return self.read()
+        with watch:
+            return self.read()
 
     def _submit_report(self) -> None:
         if self._recorder and self._state.report and self.failure is None and not self.is_stopped:
@@ -242,30 +240,17 @@ class MirrorWorker(Worker):
                     raise Unavailable("its watch was interrupted") from None
                 if not changes:
                     return
-                self._report_pending(changes)
                 self._apply(changes)
         finally:
             bursts.close()
-
-    def _report_pending(self, changes: list[Change]) -> None:
-        """Report a validation that is likely to be slow. Later, it may block the process."""
-        report = self._state.report
-        if self._recorder is None or report is None or self._validation_s < _PENDING_VALIDATION_S:
-            return
-        if revision := _last_write(changes):
-            verdict = replace(report.verdict, pending_revision=revision)
-            self._recorder.submit_and_wait(report._replace(verdict=verdict))
 
     def _apply(self, changes: list[Change]) -> None:
         """Validate a burst once. If that finds a new error, bisect it for the last valid keys."""
         if self.is_stopped:
             return
-        start_s = lease_clock()
         start_cpu_s = time.thread_time()
         callbacks = self._state.apply(changes)
         spent_s = time.thread_time() - start_cpu_s
-        if _last_write(changes):
-            self._validation_s = lease_clock() - start_s
         self._quiet_s = spent_s if spent_s > _SLOW_VALIDATION_S else 0
         if callbacks is not None:
             self._submit_report()

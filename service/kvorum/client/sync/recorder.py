@@ -32,7 +32,7 @@ from kvorum.client.wire.feeds import Pager
 from kvorum.util.text import printable
 
 FLUSH_S = 1.0
-"""How long a start, a stop or a slow validation waits for the record."""
+"""How long a start or a stop waits for the record."""
 
 _log = logging.getLogger("kvorum.client")
 _random = SystemRandom()
@@ -49,7 +49,6 @@ class Recorder:
         self._is_stopped = is_stopped
         self._background = Background()
         self._changed = threading.Event()
-        self._attempted = threading.Event()
         self._latest: ValidationReport | None = None
         self._state = plan.RecorderState(record)
         self._logged: set[str] = set()  # The kinds of failure since the last success.
@@ -79,12 +78,6 @@ class Recorder:
             self._background.start(self._work, f"kvorum: the record of {self._record.name}")
         else:
             self._changed.set()
-
-    def submit_and_wait(self, report: ValidationReport) -> None:
-        """Record a report before work that blocks the process, unless that takes too long."""
-        self._attempted.clear()
-        self.submit(report)
-        wait_for(self._attempted, FLUSH_S)
 
     def record_once(self, report: ValidationReport) -> None:
         """Record a report before this returns, within the client's timeout, and start nothing."""
@@ -120,7 +113,6 @@ class Recorder:
             if not state.is_failing:
                 self._logged.discard("outage")
             if isinstance(step, plan.Idle):
-                self._attempted.set()
                 return
             if deadline_s < math.inf:
                 outcome = self._in_foreground(step, deadline_s)

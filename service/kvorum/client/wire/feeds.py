@@ -96,6 +96,7 @@ class WatchOptions(Struct, frozen=True):
     puts: bool = True
     deletes: bool = True
     heartbeat_s: int = HEARTBEAT_S
+    headers: tuple[tuple[str, str], ...] = ()
 
 
 class WatchFeed:
@@ -126,7 +127,9 @@ class WatchFeed:
         )
         if not (options.puts and options.deletes):
             query += (("types", "put" if options.puts else "delete"),)
-        headers = () if self.progress is None else (("last-event-id", str(self.progress)),)
+        headers = options.headers
+        if self.progress is not None:
+            headers += (("last-event-id", str(self.progress)),)
         return _stream("watch", "/watch", query, headers, options.heartbeat_s)
 
     def accept(self, event: str, data: str) -> Change | None:

@@ -19,7 +19,6 @@ from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range, single
 from kvorum.node.kv.recent_changesets import RecentChangesets, find_changesets
 from kvorum.schemas.verdicts import (
     COPY,
-    PENDING_LAPSE_S,
     RECORDS,
     RecordName,
     Remark,
@@ -51,11 +50,21 @@ class _Summary(NamedTuple):
 
 
 async def find_verdicts(
-    machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
+    machine: StateMachine,
+    keys: KeyRange,
+    may_read: Callable[[KeyRange], bool],
+    is_connected: Callable[[bytes], bool | None] = lambda _: False,
 ) -> list[Verdict]:
-    """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once."""
-    found = [(name, stored) async for _, name, stored in _stored_verdicts(machine, keys, may_read)]
-    return await _reports(machine, found, may_read)
+    """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once.
+
+    ``is_connected`` gets the key of a verdict.
+    """
+    found = [each async for each in _stored_verdicts(machine, keys, may_read)]
+    verdicts = await _reports(machine, [(name, stored) for _, name, stored in found], may_read)
+    return [
+        replace(verdict, is_connected=is_connected(key))
+        for (key, _, _), verdict in zip(found, verdicts, strict=True)
+    ]
 
 
 async def find_first_rejections(
@@ -131,14 +140,7 @@ async def _stored_verdicts(
         if not (overlaps and (may_read(settings) or may_read(keys))):
             continue
         if (stored := _decoded(record)) is not None:
-            is_abandoned = _age_ms(machine, record) > PENDING_LAPSE_S * 1000
-            yield key, name, replace(stored, pending_revision=0) if is_abandoned else stored
-
-
-def _age_ms(machine: StateMachine, record: Record) -> int:
-    """Return the log time since a key with a TTL was written or renewed."""
-    lease = machine.lease(record.lease)
-    return 0 if lease is None else machine.time_ms - (lease.deadline_ms - lease.ttl_ms)
+            yield key, name, stored
 
 
 def _decoded(record: Record) -> StoredVerdict | None:
@@ -196,7 +198,6 @@ def _report(
         warnings=readable(stored.warnings),
         omitted_problems=stored.omitted_problems if may_read_all else 0,
         omitted_warnings=stored.omitted_warnings if may_read_all else 0,
-        is_pending=not is_current and stored.pending_revision > stored.revision,
         cannot_check=not is_current and stored.unchecked_revision > stored.revision,
         user=printable(stored.user),
     )

@@ -30,6 +30,7 @@ from kvorum.node.ports import Clock, HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.joining import Joining
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
+from kvorum.node.status.mirrors import ConnectedMirrors, MirrorWatches
 from kvorum.node.status.repairs import (
     check_recovery,
     check_repair,
@@ -124,6 +125,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``repair``: the age in seconds and the reason of its last repair.
     * ``has_dropped_log``: at its start, it dropped a log that ended before its snapshot.
     * ``expiring``: the credentials that are in use and about to expire.
+    * ``mirrors``: the digests of the verdicts' keys that its watches name.
     """
 
     state: str
@@ -156,6 +158,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     repair: tuple[float, str] | None = None
     expiring: tuple[ExpiringCredential, ...] = ()
     has_dropped_log: bool = False
+    mirrors: frozenset[int] = frozenset()
 
 
 class OwnReport:
@@ -179,6 +182,7 @@ class OwnReport:
         self.integrity = integrity
         self._limits = limits
         self._expiring = expiring
+        self.mirrors = MirrorWatches()
         self._started_s = self._context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
@@ -211,6 +215,7 @@ class OwnReport:
             lost_writes=integrity.quarantine.lost_writes(),
             repair=(last.age_s, last.reason) if (last := integrity.last_repair()) else None,
             expiring=self._expiring(),
+            mirrors=self.mirrors.digests(),
             **asdict(self._host()),
         )
 
@@ -363,6 +368,18 @@ class Reports:
         if self._round is not None:
             await asyncio.wait([self._round])
 
+    async def connected_mirrors(self) -> ConnectedMirrors:
+        """Return the mirrors that watch this node, or a peer that it reaches."""
+        await self.refresh()
+        latest = self.latest().items()
+        fresh = {peer: report.mirrors for peer, (report, age_ms) in latest if age_ms <= FRESH_MS}
+        digests = self.own.mirrors.digests().union(*fresh.values())
+        return ConnectedMirrors(digests, all(peer in fresh for peer in self._reporting_peers()))
+
+    def _reporting_peers(self) -> list[NodeId]:
+        peers = self._raft.membership.peers_of(self._raft.node)
+        return [peer for peer in peers if self.is_connected(peer) and self._peers.release_of(peer)]
+
     def _ask(self) -> None:
         state = self._raft
         peers = self._raft.membership.peers_of(state.node)
@@ -371,7 +388,7 @@ class Reports:
         self._committed = max(state.leader_commit, state.log.commit, *known)
         self._started_s = self._clock.monotonic_s()
         self._late = self._awaited
-        asked = [peer for peer in peers if self.is_connected(peer) and self._peers.release_of(peer)]
+        asked = self._reporting_peers()
         self._awaited = set(asked)
         for peer in asked:
             self._send(peer)

@@ -16,11 +16,19 @@ from kvorum.rest.framework import (
     SelectKey,
     SelectPrefix,
     SelectStart,
+    in_header,
 )
 from kvorum.rest.keys import key_text
 from kvorum.rest.openapi import READ_ERRORS, errors
 from kvorum.rest.schemas import PAGE_LIMIT, IdentifiedResponse, Model, common_fields, doc
-from kvorum.schemas.verdicts import Verdict
+from kvorum.schemas.verdicts import CONNECTIONS_HEADER, Verdict
+
+Connections = Annotated[
+    str | None,
+    in_header(
+        CONNECTIONS_HEADER, "Send `true` to get `isConnected`, for which all members are asked."
+    ),
+]
 
 
 class UsageItem(Model, frozen=True):
@@ -94,14 +102,18 @@ class UsageController(Controller):
         key: SelectKey = None,
         prefix: SelectPrefix = None,
         consistency: Consistency = "linearizable",
+        connections: Connections = None,
     ) -> VerdictsResponse:
         """List the applications' verdicts on their settings.
 
         Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may read
         the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached it.
+        Until then, `isConnected` shows whether the application is running.
         """
         keys = request.key_range(key, prefix, None, None)
-        verdicts = await kv.verdicts(keys, stale=consistency == "stale")
+        verdicts = await kv.verdicts(
+            keys, stale=consistency == "stale", connections=connections == "true"
+        )
         return VerdictsResponse(**common_fields(kv, request_id), verdicts=verdicts)
 
 

@@ -7,11 +7,12 @@ their encoded events.
 
 import asyncio
 from collections.abc import AsyncGenerator, Callable, Iterator
-from contextlib import aclosing
+from contextlib import ExitStack, aclosing
 from dataclasses import dataclass
 from functools import partial
 from itertools import groupby
 from typing import Annotated, Any, Literal, cast
+from urllib.parse import unquote_to_bytes
 
 from litestar import Controller, get
 from msgspec import UNSET, Struct, UnsetType
@@ -57,6 +58,7 @@ from kvorum.rest.keys import key_text, key_value, preview_fields
 from kvorum.rest.openapi import READ_ERRORS, errors
 from kvorum.rest.schemas import Model, doc
 from kvorum.rest.urls import SELECTORS
+from kvorum.schemas.verdicts import VERDICT_KEY_HEADER
 
 EVENT_STREAM = "text/event-stream"
 STREAM_HEADERS: Headers = (
@@ -178,6 +180,14 @@ LastEventId = Annotated[
         pattern="^[0-9]{0,18}$",
     ),
 ]
+VerdictKey = Annotated[
+    str | None,
+    in_header(
+        VERDICT_KEY_HEADER,
+        "A mirror sends the percent-encoded key of its verdict. Writers wait for that verdict "
+        "while the watch is open. It is ignored unless you may write that key.",
+    ),
+]
 
 
 class WatchController(Controller):
@@ -205,6 +215,7 @@ class WatchController(Controller):
         bookmarks: Bookmarks = False,
         preview: PreviewLength = None,
         last_event_id: LastEventId = None,
+        verdict_key: VerdictKey = None,
     ) -> Stream[StreamEvent]:
         """Watch keys for changes.
 
@@ -251,7 +262,11 @@ class WatchController(Controller):
         chunks = stream.chunks(backend.watch_frames, backend.progress_notifier, unread)
         # With this header, a client that is disconnected before the first event can resume.
         revision = (b"kvorum-revision", b"%d" % watch.revision)
-        return Stream(chunks, watch.close, (*STREAM_HEADERS, revision))
+        cleanup = ExitStack()
+        cleanup.callback(watch.close)
+        if verdict_key:
+            cleanup.callback(kv.connect_mirror(unquote_to_bytes(verdict_key)))
+        return Stream(chunks, cleanup.close, (*STREAM_HEADERS, revision))
 
 
 def _event_id(text: str) -> int:

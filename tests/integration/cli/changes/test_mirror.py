@@ -16,7 +16,7 @@ from tests.support.wait import eventually
 
 SCHEMA = {"required": ["rate"], "properties": {"rate": {"type": "integer"}}}
 CHECK = """
-while [ -e hold ]; do sleep 0.05; done
+while [ -e hold ]; do touch held; sleep 0.05; done
 [ ! -e broken ] && ! grep hunter2 "$KVORUM_FILE"
 """
 
@@ -51,7 +51,9 @@ class Site:
         self.client.put(self.prefix + name, value, **options)
 
     def verdicts(self) -> list[dict[str, Any]]:
-        return self.node.request("GET", f"/verdicts?prefix={self.prefix}").json()["verdicts"]
+        path = f"/verdicts?prefix={self.prefix}"
+        response = self.node.request("GET", path, headers={"X-Kvorum-Connections": "true"})
+        return response.json()["verdicts"]
 
     def await_verdict(self, flag: str) -> dict[str, Any]:
         return eventually(flag, lambda: [each for each in self.verdicts() if each[flag]])[0]
@@ -84,11 +86,11 @@ def test_a_typo_is_taken_back_and_a_broken_check_takes_nothing_back(site: Site) 
 
         Path("hold").touch()
         site.put("rate", "2")
-        assert site.await_verdict("isPending")["isAccepted"]
+        assert site.await_verdict("isConnected")["isAccepted"]
         Path("broken").touch()
         Path("hold").unlink()
         verdict = site.await_verdict("cannotCheck")
-        assert (verdict["isAccepted"], verdict["isPending"]) == (True, False)
+        assert verdict["isAccepted"]
         assert content_of("app.json") == {"rate": 1}
 
         Path("broken").unlink()
@@ -104,7 +106,7 @@ def test_a_rejected_import_reaches_no_file_and_stops_no_registration(site: Site)
         changeset = site.client.changeset()
         site.put("rate", 2, changeset=changeset)
         site.put("mode", "hunter2", changeset=changeset)
-        site.await_verdict("isPending")
+        eventually("the check", Path("held").exists)
         Path("hold").unlink()
         assert not site.await_verdict("isCurrent")["isAccepted"]
 

@@ -38,7 +38,7 @@ def run_of(
             key = request.url.params.get("start")
             found = {"key": key, "createRevision": 1, "modRevision": 1, "version": 1}
             return key_page([found] if key in stored else [], revision=5)
-        return handler(request)
+        return ok(verdicts=[]) if request.url.path == "/verdicts" else handler(request)
 
     monkeypatch.setattr(
         session, "ToolClient", partial(ToolClient, transport=httpx.MockTransport(node))

@@ -20,7 +20,8 @@ from tests.support.client.scripted import ok, problem_response, written
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 EARLIER = Verdict("web/", "web", "mirror", 7, 7, True, False, [], [])
-PENDING = replace(EARLIER, is_pending=True)
+CONNECTED = replace(EARLIER, is_connected=True)
+UNKNOWN = replace(EARLIER, is_connected=None)
 UNCHECKED = replace(EARLIER, cannot_check=True)
 ACCEPTED = replace(EARLIER, revision=8, is_current=True)
 REJECTED = replace(ACCEPTED, is_accepted=False, problems=[Remark("web/on", "on is invalid")])
@@ -49,6 +50,8 @@ class Node:
         verdict = self.verdict_at(self.elapsed_s)
         if verdict is None:
             return httpx.Response(200, text="<html>")
+        if "x-kvorum-connections" not in request.headers:
+            verdict = replace(verdict, is_connected=False)
         return ok(verdicts=[msgspec.to_builtins(verdict)])
 
 
@@ -59,8 +62,8 @@ def node(virtual_clock: None, monkeypatch: pytest.MonkeyPatch) -> Node:
     return node
 
 
-def test_a_pending_validation_is_awaited_with_progress(node: Node) -> None:
-    node.verdict_at = lambda now_s: EARLIER if now_s < 1 else PENDING if now_s < 15 else ACCEPTED
+def test_a_connected_mirror_is_awaited_with_progress(node: Node) -> None:
+    node.verdict_at = lambda now_s: EARLIER if now_s < 1 else CONNECTED if now_s < 15 else ACCEPTED
     assert node.put().splitlines() == [
         "waiting for web mirror to validate the settings (2 of 90 s)",
         "waiting for web mirror to validate the settings (12 of 90 s)",
@@ -69,35 +72,51 @@ def test_a_pending_validation_is_awaited_with_progress(node: Node) -> None:
 
 
 def test_json_output_has_no_progress(node: Node) -> None:
-    node.verdict_at = lambda now_s: PENDING if now_s < 5 else ACCEPTED
+    node.verdict_at = lambda now_s: CONNECTED if now_s < 5 else ACCEPTED
     assert "waiting" not in node.put("-o", "json")
 
 
 @pytest.mark.parametrize(
-    ("verdict", "limit_s", "said"),
+    ("verdict", "limit_s", "code", "said"),
     [
-        (EARLIER, 2, "It may have stopped"),
-        (UNCHECKED, 2, "web mirror cannot check this change"),
-        (PENDING, 90, "within 90 s. It is still validating"),
-        (None, 2, "cannot read the applications' verdicts"),
+        (EARLIER, 2, 0, "It may have stopped"),
+        (UNCHECKED, 2, 0, "web mirror cannot check this change"),
+        (replace(UNCHECKED, is_connected=True), 2, 9, "web mirror cannot check this change"),
+        (CONNECTED, 90, 9, "within 90 s, although it is connected"),
+        (UNKNOWN, 90, 9, "no verdict from web mirror"),
+        (None, 10, 9, "verdicts cannot be read"),
     ],
 )
-def test_the_wait_is_limited(node: Node, verdict: Verdict | None, limit_s: int, said: str) -> None:
+@pytest.mark.parametrize("options", [(), ("--keep-rejected",)])
+def test_the_wait_is_limited(
+    node: Node, *, verdict: Verdict | None, limit_s: int, code: int, said: str, options: tuple[str]
+) -> None:
     node.verdict_at = lambda _: verdict
-    assert said in node.put()
+    assert said in node.put(*options, code=0 if options else code)
     assert limit_s <= node.elapsed_s < limit_s + 1
 
 
-def test_the_wait_ends_when_a_pending_check_turns_out_to_be_broken(node: Node) -> None:
-    node.verdict_at = lambda now_s: PENDING if now_s < 5 else UNCHECKED
-    assert "cannot check" in node.put()
-    assert node.elapsed_s < 6
+@pytest.mark.parametrize(
+    ("first", "then", "code"),
+    [(CONNECTED, UNCHECKED, 9), (CONNECTED, EARLIER, 9), (UNKNOWN, EARLIER, 0)],
+)
+def test_the_wait_ends_when_no_verdict_can_come(
+    node: Node, first: Verdict, then: Verdict, code: int
+) -> None:
+    node.verdict_at = lambda now_s: first if now_s < 5 else then
+    node.put(code=code)
+    assert node.elapsed_s < 8
 
 
-@pytest.mark.parametrize(("failing_from_s", "until_s"), [(0, 1), (1, 30)])
-def test_failed_reads_are_retried(node: Node, failing_from_s: int, until_s: int) -> None:
+def test_a_mirror_may_reconnect(node: Node) -> None:
+    node.verdict_at = lambda now_s: CONNECTED if now_s < 5 else EARLIER if now_s < 6 else ACCEPTED
+    assert "accepts" in node.put()
+
+
+@pytest.mark.parametrize(("failing_from_s", "until_s"), [(0, 8), (1.5, 30)])
+def test_failed_reads_are_retried(node: Node, failing_from_s: float, until_s: int) -> None:
     node.verdict_at = lambda now_s: (
-        PENDING if now_s < failing_from_s else None if now_s < until_s else REJECTED
+        CONNECTED if now_s < failing_from_s else None if now_s < until_s else REJECTED
     )
     said = node.put(code=7)
     assert ("on is invalid" in said, "cannot read" in said) == (True, False)

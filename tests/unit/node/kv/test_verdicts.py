@@ -9,8 +9,8 @@ import pytest
 from kvorum.mvcc.commands import Delete, Put
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.kv import recent_changesets, verdicts
-from kvorum.schemas.verdicts import PENDING_LAPSE_S, Remark, StoredVerdict, Verdict
-from tests.unit.node.kv.applying import ROOMY, apply
+from kvorum.schemas.verdicts import Remark, StoredVerdict, Verdict
+from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 
 
@@ -113,16 +113,21 @@ def accept_earlier(bench: ServiceBench, **state: int) -> None:
 async def test_a_broken_check_is_reported_beside_the_last_verdict(bench: ServiceBench) -> None:
     accept_earlier(bench, unchecked_revision=bench.machine.store.revision)
     [verdict] = await listed(bench)
-    assert (verdict.cannot_check, verdict.is_pending) == (True, False)
+    assert verdict.cannot_check
     assert (verdict.is_accepted, verdict.is_current, verdict.user) == (True, False, r"web\x1b")
     assert verdicts.count_rejections(bench.machine) == [(("app/", "web"), 1)]
 
 
-async def test_a_killed_mirror_is_not_pending_for_ever(bench: ServiceBench) -> None:
-    accept_earlier(bench, pending_revision=bench.machine.store.revision)
-    [verdict] = await listed(bench)
-    assert (verdict.cannot_check, verdict.is_pending) == (False, True)
-    later = msgspec.structs.replace(ROOMY, time_ms=ROOMY.time_ms + PENDING_LAPSE_S * 1000 + 1)
-    apply(bench, Put(uuid4().hex, b"other", b"1"), stamp=later)
-    [verdict] = await listed(bench)
-    assert not verdict.is_pending
+async def test_a_mirror_is_connected_until_its_last_watch_ends(bench: ServiceBench) -> None:
+    async def is_connected() -> bool | None:
+        [verdict] = await bench.service.verdicts(keys, stale=True, connections=True)
+        return verdict.is_connected
+
+    keys = prefix_range(b"app/")
+    accept_earlier(bench)
+    bench.service.connect_mirror(b"_mirrors/app/@web/verdict/mirror/@other/")
+    ends = [bench.service.connect_mirror(b"_mirrors/app/@web/verdict/mirror/@t/") for _ in range(2)]
+    for end in ends:
+        assert await is_connected()
+        end()
+    assert await is_connected() is False
