@@ -1,5 +1,6 @@
 """What to mirror, and how: the options of the command, checked and with their files read."""
 
+from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from hashlib import blake2b
@@ -84,10 +85,15 @@ def _type_name(renderer: Renderer, check: str | None) -> str:
     return f"{name}-{blake2b(parts, digest_size=6).hexdigest()}"
 
 
-def _check(command: str, target: Target, content: bytes) -> Finished:
+def _check(
+    command: str, target: Target, content: bytes, limit_s: float, is_cancelled: Callable[[], bool]
+) -> Finished:
     try:
         with target.staged(content) as path:
-            finished = run_timed(command, variables={"KVORUM_FILE": str(path)})
+            variables = {"KVORUM_FILE": str(path)}
+            finished = run_timed(
+                command, limit_s=limit_s, variables=variables, is_cancelled=is_cancelled
+            )
     except OSError as error:
         return Finished(None, f"could not get its file: {error.strerror}")
     # The random name would make a repeated message look new.

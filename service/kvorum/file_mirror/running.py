@@ -22,6 +22,7 @@ from kvorum.file_mirror.definition import Definition
 from kvorum.file_mirror.following import FileMirror, Listener, Progress, Valid
 from kvorum.file_mirror.reloading import POLL_S, Installer, reload, retry_delay_s
 from kvorum.file_mirror.schedule import Schedule
+from kvorum.file_mirror.validation import GaveWay
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
@@ -66,7 +67,7 @@ def run_once(client: ToolClient, definition: Definition) -> None:
 
 
 def _read_content(client: ToolClient, definition: Definition) -> bytes:
-    validate = definition.validator.validate
+    validate = partial(definition.validator.validate, is_final=True)
     mirror = FileMirror(client, definition.prefix, validate, definition.type_name, Listener())
     newest, valid = mirror.read_once()
     if valid is None:
@@ -97,7 +98,7 @@ class Service(Listener):
         self._installer = Installer(definition.target, definition.reload, wake)
         self._progress: Progress | None = None
         self._chosen: Valid | None = None  # The settings that the file should have.
-        self._retry_s = math.inf  # When to check the newest registrations with them again.
+        self._retry_s = math.inf  # When to repeat a failed check of the newest registrations.
         self._failures = 0
         self._logged: set[Remark] = set()
 
@@ -109,14 +110,16 @@ class Service(Listener):
                 self._do_queued_work()
                 if monotonic() >= self._schedule.due_s:
                     self._update(self._schedule.take(monotonic()))
-                elif monotonic() >= self._retry_s:
-                    self._update(None)
+                else:
+                    with suppress(GaveWay), self._validator.giving_way(self._has_other_work):
+                        self._retry()
                 self._installer.step()
                 if not self._installer.is_reloading:
                     _reap_orphans()
 
     def _do_queued_work(self) -> None:
-        due_s = min(self._schedule.due_s, self._retry_s, self._installer.due_s)
+        retry_s = min(self._retry_s, self._validator.retry_s)
+        due_s = min(self._schedule.due_s, retry_s, self._installer.due_s)
         try:  # A signal that arrives just before a wait is handled only after it.
             first = self._work.get(timeout=min(max(due_s - monotonic(), 0), POLL_S))
         except Empty:
@@ -125,15 +128,31 @@ class Service(Listener):
         for _ in range(self._work.qsize()):
             self._work.get()()
 
+    def _has_other_work(self) -> bool:
+        """Keep the file and its reload going during a retry, and return whether that must end."""
+        self._installer.step()
+        return not self._work.empty() or monotonic() >= self._schedule.due_s
+
+    def _retry(self) -> None:
+        """Repeat a check that has failed, if one is due."""
+        if monotonic() >= self._retry_s:
+            self._update(None)
+        elif monotonic() >= self._validator.retry_s:
+            newest = [] if self._progress is None else self._progress.newest.items
+            if self._validator.retry(newest):
+                self._retry_s = monotonic()
+
     def _update(self, new: Valid | None) -> None:
         """Install the chosen settings with the newest registrations."""
         chosen = self._chosen = new or self._chosen
         if chosen is None or self._progress is None:
+            self._retry_s = math.inf
             return
         newest = self._progress.newest
-        if _has_same_registrations(chosen, newest) and (new is not None or chosen.is_complete):
+        can_change = self._validator.has_check and not chosen.is_complete  # by a retry
+        if _has_same_registrations(chosen, newest) and not can_change:
             self._installer.install(chosen.content, chosen.keys.revision)
-            is_final = chosen.is_complete
+            is_final = True
         else:
             checked = self._validator.validate(_with_registrations(chosen, newest))
             self._log_once(checked)
@@ -141,7 +160,7 @@ class Service(Listener):
                 self._installer.install(checked.value, newest.revision)
             elif new is not None:
                 self._installer.install(chosen.content, chosen.keys.revision)
-            is_final = checked.error is None and not checked.warnings
+            is_final = checked.error is None
         # A check can pass later, for example once the host name of a registration resolves.
         self._failures = 0 if is_final or not self._validator.has_check else self._failures + 1
         self._retry_s = monotonic() + retry_delay_s(self._failures) if self._failures else math.inf

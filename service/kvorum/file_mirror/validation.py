@@ -9,12 +9,17 @@ a verdict on a registration, and one faulty instance must not stop the others fr
 an invalid one is left out, with a warning. Only new registrations are suspected: if one that was
 valid fails with new settings, those are at fault.
 
-A check that does not finish rejects no setting. If a new registration is the cause, that one is
-left out, and *suspended*: it is not checked for a while, because each attempt delays all changes.
+A check that does not finish rejects no setting. With new registrations, it is stopped once it takes
+much longer than usual, and the registrations that cause this are left out.
+
+A registration that a check has left out is *suspended*: validations skip it, so it delays no
+change. Only :meth:`Validator.retry` checks it again, and that gives way to any other work.
 """
 
 import logging
-from collections.abc import Callable, Iterable
+import math
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from time import monotonic
 from typing import NamedTuple
 
@@ -22,23 +27,31 @@ from kvorum.bulk.settings_types.documents import InvalidSettings, is_registratio
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.typed_settings.fields import Checked, summary
+from kvorum.file_mirror.reloading import retry_delay_s
 from kvorum.file_mirror.rendering import Renderer
 from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong, cpu_limit
 from kvorum.util.text import printable
-from kvorum.util.timed_commands import Finished
+from kvorum.util.timed_commands import LIMIT_S, Finished
 
 _LONE_REGISTRATIONS_MAX = 4
 """How many registrations are tried alone, in case the file is invalid without any."""
-_SUSPENSION_FACTOR = 20
-"""A suspension lasts this many times as long as the check that did not finish."""
+_SHORT_LIMIT_FACTOR = 3
+"""A check with new registrations may take this many times as long as the last one that passed."""
+_SHORT_LIMIT_S_MIN = 1.0
+_SUSPENSION_FACTOR = 4
+"""A suspension lasts at least this many times as long as the retry that has failed."""
 
 _log = logging.getLogger("kvorum.mirror")
 
-type Check = Callable[[bytes], Finished]
-"""Runs the check command on a file with this content."""
+type Check = Callable[[bytes, float, Callable[[], bool]], Finished]
+"""Runs the check command on a content, with a time limit and a function that can cancel it."""
 type _Items = dict[str, KeyValue]
+
+
+class GaveWay(Exception):
+    """A check was cancelled for other work. See :meth:`Validator.giving_way`."""
 
 
 class _CannotCheck(Exception):
@@ -56,7 +69,10 @@ class _Unfinished(_CannotCheck):
 class _Suspension(NamedTuple):
     item: KeyValue
     reason: str
-    end_s: float
+    retry_s: float
+    failures: int = 0
+    can_pass: bool = True
+    """False if the schema or the template exceeds its CPU time, which no retry could interrupt."""
 
 
 class _Attempt(NamedTuple):
@@ -66,6 +82,7 @@ class _Attempt(NamedTuple):
     content: bytes = b""
     problems: tuple[Remark, ...] = ()
     is_certain: bool = True
+    is_too_slow: bool = False
     output: str = ""  # It can quote values, so it is only for the local log.
 
 
@@ -80,20 +97,34 @@ class Validator:
         self._valid: _Attempt | None = None
         self._suspensions: dict[str, _Suspension] = {}
         self._logged_output = ""
+        self._short_limit_s = LIMIT_S
+        self._new_limit_s = LIMIT_S  # The current limit of a check with new registrations.
+        self._is_needed: Callable[[], bool] = _never
 
-    def validate(self, items: Iterable[KeyValue]) -> Checked:
-        """Return the file's content as the value. An error without problems is "cannot check"."""
+    @contextmanager
+    def giving_way(self, is_needed: Callable[[], bool]) -> Iterator[None]:
+        """Cancel any check, and raise ``GaveWay``, once ``is_needed`` returns True."""
+        self._is_needed = is_needed
+        try:
+            yield
+        finally:
+            self._is_needed = _never
+
+    def validate(self, items: Iterable[KeyValue], *, is_final: bool = False) -> Checked:
+        """Return the file's content as the value. An error without problems is "cannot check".
+
+        ``is_final`` means that no retry follows, so that each registration gets the full time.
+        """
         shows_own = self._prefix.startswith(OWN_PREFIXES)
         keys = {item.key: item for item in items if shows_own or not is_own(item.key)}
-        self._suspensions = {
-            key: each for key, each in self._suspensions.items() if monotonic() < each.end_s
-        }
         try:
             try:
+                self._new_limit_s = LIMIT_S if is_final else self._short_limit_s
                 attempt, left_out = self._judge(keys)
             except _Unfinished:
-                if not self._search_for_hangs(keys):
+                if not self._search_for_hangs(keys, is_final=is_final):
                     raise
+                self._new_limit_s = LIMIT_S
                 attempt, left_out = self._judge(keys)
         except _CannotCheck as reason:
             detail = f"cannot check the settings below {self._prefix}: {reason}"
@@ -123,16 +154,24 @@ class Validator:
         except InvalidSettings as invalid:
             return _Attempt(items, problems=tuple(invalid.problems))
         except TookTooLong:
-            return self._failed(items, f"validation takes more than {VALIDATION_CPU_S:g} s")
+            failure = self._failed(items, f"validation takes more than {VALIDATION_CPU_S:g} s")
+            return failure._replace(is_too_slow=True)
         is_known = not is_control and self._valid is not None and content == self._valid.content
         if self._check is None or is_known:
             return _Attempt(items, content)
-        code, problem, output = self._check(content)
+        is_limited = not is_control and self._new_registrations(items)
+        limit_s = self._new_limit_s if is_limited else LIMIT_S
+        started_s = monotonic()
+        code, problem, output = self._check(content, limit_s, self._is_needed)
+        if code is None and self._is_needed():
+            raise GaveWay
         if code is None:
             self._log_output(output)
             raise _Unfinished(f"the check {problem}")
         if code:
             return self._failed(items, f"the check {problem}", output)
+        limit_s = math.ceil(_SHORT_LIMIT_FACTOR * (monotonic() - started_s))
+        self._short_limit_s = min(max(limit_s, _SHORT_LIMIT_S_MIN), LIMIT_S)
         return _Attempt(items, content)
 
     def _failed(self, items: _Items, text: str, output: str = "") -> _Attempt:
@@ -209,15 +248,19 @@ class Validator:
         if not attempt.problems:
             return attempt
         if len(added) == 1:
-            warnings.append(self._warning(added[0].key, attempt.problems[0].text))
+            reason = attempt.problems[0].text
+            warnings.append(self._warning(added[0].key, reason))
+            if not attempt.is_certain:
+                self._suspend(added[0], reason, can_pass=not attempt.is_too_slow)
             return valid
         middle = len(added) // 2
         return self._add(self._add(valid, added[:middle], warnings), added[middle:], warnings)
 
-    def _search_for_hangs(self, items: _Items) -> bool:
+    def _search_for_hangs(self, items: _Items, *, is_final: bool) -> bool:
         """Suspend the new registrations on which the check hangs. Return whether it could tell.
 
         They are tried one by one, because a bisection would wait for the time limit at each level.
+        While a change waits, the search has little time, and leaves the rest to the retries.
         """
         items = _without(items, self._suspended(items))
         new = self._new_registrations(items)
@@ -229,14 +272,60 @@ class Validator:
             if self._valid is None:
                 return False
             self._attempt(self._valid.items, is_control=True)
+        self._new_limit_s = LIMIT_S if is_final else self._short_limit_s
+        is_urgent = not is_final and self._valid is not None
+        deadline_s = monotonic() + self._new_limit_s if is_urgent else math.inf
         for key in new:
-            started_s = monotonic()
+            if monotonic() >= deadline_s:
+                self._suspensions[key] = _Suspension(items[key], "it awaits its check", monotonic())
+                continue
             try:
                 self._attempt(others | {key: items[key]})
             except _Unfinished as reason:
-                end_s = monotonic() + _SUSPENSION_FACTOR * (monotonic() - started_s)
-                self._suspensions[key] = _Suspension(items[key], str(reason), end_s)
+                self._suspend(items[key], str(reason))
         return True
+
+    # --- Suspended registrations -----------------------------------------------------------
+
+    @property
+    def retry_s(self) -> float:
+        """When to call :meth:`retry`."""
+        return min((each.retry_s for each in self._suspensions.values()), default=math.inf)
+
+    def retry(self, newest: Iterable[KeyValue]) -> bool:
+        """Check the registration that is due, and return whether it is now valid."""
+        key = min(self._suspensions, key=lambda key: self._suspensions[key].retry_s)
+        suspension = self._suspensions.pop(key)
+        stored = next((item for item in newest if item.key == key), None)
+        if self._valid is None or not _is_same(suspension.item, stored):
+            return False
+        started_s = monotonic()
+        try:
+            if suspension.can_pass and self._passes(suspension, self._valid):
+                return True
+        except GaveWay:  # It goes behind the others that are due.
+            self._suspensions[key] = suspension._replace(retry_s=monotonic() + retry_delay_s(1))
+            raise
+        failures = suspension.failures + 1
+        delay_s = max(retry_delay_s(failures), _SUSPENSION_FACTOR * (monotonic() - started_s))
+        retry_s = monotonic() + delay_s
+        self._suspensions[key] = suspension._replace(retry_s=retry_s, failures=failures)
+        return False
+
+    def _passes(self, suspension: _Suspension, valid: _Attempt) -> bool:
+        """Add a registration to valid keys if it passes. Each failure has doubled its time."""
+        self._new_limit_s = min(self._short_limit_s * 2 ** min(suspension.failures, 5), LIMIT_S)
+        try:
+            attempt = self._attempt(valid.items | {suspension.item.key: suspension.item})
+        except _Unfinished:
+            return False
+        if not attempt.problems:
+            self._valid = attempt
+        return not attempt.problems
+
+    def _suspend(self, item: KeyValue, reason: str, *, can_pass: bool = True) -> None:
+        retry_s = monotonic() + retry_delay_s(1)
+        self._suspensions[item.key] = _Suspension(item, reason, retry_s, 1, can_pass)
 
     def _suspended(self, items: _Items) -> list[str]:
         return [
@@ -248,6 +337,10 @@ class Validator:
     def _warning(self, key: str, reason: str) -> Remark:
         name = printable(key.removeprefix(self._prefix))
         return Remark(key, f"the registration {name} is left out: {reason}")
+
+
+def _never() -> bool:
+    return False
 
 
 def _is_same(item: KeyValue, other: KeyValue | None) -> bool:

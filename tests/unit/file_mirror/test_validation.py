@@ -1,6 +1,7 @@
 """What a check's results prove, and which registrations are left out."""
 
 import json
+import math
 import random
 from collections.abc import Callable
 from pathlib import Path
@@ -13,7 +14,7 @@ from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.fields import Checked
 from kvorum.file_mirror import validation
 from kvorum.file_mirror.rendering import Renderer
-from kvorum.file_mirror.validation import Validator
+from kvorum.file_mirror.validation import GaveWay, Validator
 from kvorum.util.timed_commands import Finished
 
 
@@ -24,9 +25,10 @@ class Bench:
         self.script: list[int | None] = []
         self.rejects: Callable[[bytes], bool] = lambda content: b"bad" in content
         self.runs = 0
+        self.items: list[KeyValue] = []
         self.validator = Validator(Renderer("app/", "json", schema), self._check)
 
-    def _check(self, content: bytes) -> Finished:
+    def _check(self, content: bytes, limit_s: float, is_cancelled: Callable[[], bool]) -> Finished:
         self.runs += 1
         code = self.script.pop(0) if self.script else int(self.rejects(content))
         return Finished(code, "failed", content.decode())
@@ -37,6 +39,7 @@ class Bench:
             items.append(
                 KeyValue(f"app/servers/{name}", json.dumps(value).encode(), 1, 1, 1, lease)
             )
+        self.items = items
         return self.validator.validate(items)
 
 
@@ -157,38 +160,91 @@ def test_a_runaway_pattern_is_interrupted(tmp_path: Path, monkeypatch: pytest.Mo
 
 
 class Hanging(Bench):
-    """Its check uses up its 30 s, on a virtual clock, if the content has ``word``."""
+    """Its check takes ``slow_s``, on a virtual clock, if the content has ``word``."""
 
     def __init__(self, monkeypatch: pytest.MonkeyPatch) -> None:
         super().__init__()
         self.word = b"hangs"
+        self.slow_s = 1000.0
         self.now_s = 0.0
         monkeypatch.setattr(validation, "monotonic", lambda: self.now_s)
         self.validate("first", a="good")
 
     @override
-    def _check(self, content: bytes) -> Finished:
-        if self.word not in content:
-            return super()._check(content)
-        self.now_s += 30
-        return Finished(None, "did not finish")
+    def _check(self, content: bytes, limit_s: float, is_cancelled: Callable[[], bool]) -> Finished:
+        if self.word in content:
+            if is_cancelled():
+                return Finished(None, "was cancelled")
+            self.now_s += min(self.slow_s, limit_s)
+            if self.slow_s > limit_s:
+                return Finished(None, "did not finish")
+        return super()._check(content, limit_s, is_cancelled)
+
+    def retry(self, times: int) -> Checked:
+        """Wait for the next retries, and validate the last keys again."""
+        for _ in range(times):
+            if self.validator.retry_s < math.inf:
+                self.now_s = max(self.now_s, self.validator.retry_s)
+                self.validator.retry(self.items)
+        return self.validator.validate(self.items)
 
 
 def test_registrations_that_hang_the_check_freeze_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
     bench = Hanging(monkeypatch)
-    checked = bench.validate("second", b="hangs", c="good", d="bad", e="hangs")
-    assert (servers_of(checked), left_out(checked)) == ({"c": "good"}, {"b", "d", "e"})
+    hanging = {f"h{number}": "hangs" for number in range(20)}
+    assert outcome(bench.validate("second", **hanging, c="good", d="bad")) == "accepted"
+    assert bench.now_s == 2
+    checked = bench.retry(times=25)
+    assert (servers_of(checked), left_out(checked)) == ({"c": "good"}, {"d", *hanging})
 
 
-def test_a_registration_that_hangs_is_retried_only_rarely(monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("value", ["hangs", "bad"])
+def test_a_suspended_registration_delays_no_change(
+    monkeypatch: pytest.MonkeyPatch, value: str
+) -> None:
     bench = Hanging(monkeypatch)
-    bench.validate("first", a="good", b="hangs")
-    assert outcome(bench.validate("bad", a="good", b="hangs")) == "rejected"
-    assert left_out(bench.validate("second", b="hangs")) == {"b"}
-    assert bench.now_s == 60
+    bench.validate("first", a="good", b=value)
+    bench.now_s, bench.runs = 10_000, 0
+    assert left_out(bench.validate("second", a="good", b=value)) == {"b"}
+    assert (bench.now_s, bench.runs) == (10_000, 1)
     bench.word = b"nothing"
-    bench.now_s += 600
-    assert servers_of(bench.validate("second", b="hangs")) == {"b": "hangs"}
+    bench.rejects = lambda _content: False
+    assert servers_of(bench.retry(times=1)) == {"a": "good", "b": value}
+
+
+def test_a_retry_gives_way_and_is_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = Hanging(monkeypatch)
+    bench.validate("first", b="hangs")
+    with pytest.raises(GaveWay), bench.validator.giving_way(lambda: True):
+        bench.validator.retry(bench.items)
+    bench.slow_s = 0.5
+    assert servers_of(bench.retry(times=1)) == {"b": "hangs"}
+
+
+def test_a_slow_registration_gets_the_full_time_in_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = Hanging(monkeypatch)
+    bench.slow_s = 29
+    assert left_out(bench.validate("first", b="hangs")) == {"b"}
+    assert servers_of(bench.retry(times=5)) == {"b": "hangs"}
+    fresh = Hanging(monkeypatch)
+    fresh.slow_s = 29
+    assert servers_of(fresh.validator.validate(bench.items, is_final=True)) == {"b": "hangs"}
+
+
+def test_a_retry_ignores_other_invalid_registrations(tmp_path: Path) -> None:
+    bench = Bench(schema_of(tmp_path, servers={"additionalProperties": {"type": "string"}}))
+    bench.validate("first")
+    assert left_out(bench.validate("first", a=[], b="bad")) == {"a", "b"}
+    bench.rejects = lambda _content: False
+    assert bench.validator.retry(bench.items)
+
+
+def test_a_suspension_ends_with_its_registration(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = Hanging(monkeypatch)
+    bench.validate("first", b="hangs")
+    bench.validate("first")
+    bench.retry(times=1)
+    assert bench.validator.retry_s == math.inf
 
 
 @pytest.mark.parametrize("word", [b"{", b"second"])
@@ -198,7 +254,7 @@ def test_a_check_that_hangs_anyway_blames_no_registration(
     bench = Hanging(monkeypatch)
     bench.word = word
     assert outcome(bench.validate("second", a="good", b="good", c="good")) == "unchecked"
-    assert bench.now_s <= 60
+    assert bench.now_s <= 31
 
 
 def test_a_chance_timeout_leaves_no_registration_out(bench: Bench) -> None:

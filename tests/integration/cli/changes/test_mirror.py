@@ -17,6 +17,7 @@ from tests.support.wait import eventually
 SCHEMA = {"required": ["rate"], "properties": {"rate": {"type": "integer"}}}
 CHECK = """
 while [ -e hold ]; do touch held; sleep 0.05; done
+while grep -q hangs "$KVORUM_FILE" && [ ! -e cured ]; do touch hanging; sleep 0.05; done
 [ ! -e broken ] && ! grep hunter2 "$KVORUM_FILE"
 """
 
@@ -117,6 +118,19 @@ def test_a_rejected_import_reaches_no_file_and_stops_no_registration(site: Site)
             site.kvorum(*site.words("new.json"), "--once")
             assert content_of("new.json") == content_of("app.json")
         site.await_file(rate=1)
+
+
+def test_a_registration_that_hangs_the_check_is_retried_beside_other_changes(site: Site) -> None:
+    with site.mirrored(), site.client.lease(60) as lease:
+        site.put("servers/a", "hangs", lease=lease)
+        [warning] = site.await_verdict("warnings")["warnings"]
+        assert "did not finish" in warning["text"]
+        Path("hanging").unlink()
+        eventually("a retry", Path("hanging").exists)
+        site.put("rate", 2)
+        site.await_file(rate=2)
+        Path("cured").touch()
+        site.await_file(rate=2, servers={"a": "hangs"})
 
 
 def test_once_leaves_a_copy_but_no_verdict(site: Site) -> None:
