@@ -13161,6 +13161,9 @@ components:
         cannotCheck:
           $ref: '#/components/schemas/VerdictCannotCheck'
           description: Whether its check does not work, so that it withholds newer settings.
+        uncheckedRevision:
+          $ref: '#/components/schemas/VerdictUncheckedRevision'
+          description: 'With `cannotCheck`: the last revision that it has tried to check.'
         user:
           $ref: '#/components/schemas/VerdictUser'
           description: The user of a `kvorum mirror`, as the mirror reports it.
@@ -13209,6 +13212,11 @@ components:
       description: The type's module and name. Empty if the record has none.
       type: string
       default: ''
+    VerdictUncheckedRevision:
+      description: 'With `cannotCheck`: the last revision that it has tried to check.'
+      type: integer
+      default: 0
+      format: int64
     VerdictUser:
       description: The user of a `kvorum mirror`, as the mirror reports it.
       type: string

@@ -8,7 +8,7 @@ const WRITE = { prefix: "shop/rate", keys: ["shop/rate"], revision: 8 };
 function verdictOf(fields: Partial<Verdict>): Verdict {
   const names = { prefix: "shop/", application: "shop", release: "v1", type: "Web", user: "" };
   const remarks = { problems: [], warnings: [], omittedProblems: 0, omittedWarnings: 0, changesets: [], hasAllChangesets: false };
-  return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, isConnected: false, cannotCheck: false, ...fields };
+  return { ...names, ...remarks, revision: 7, validRevision: 7, isAccepted: true, isCurrent: false, isConnected: false, cannotCheck: false, uncheckedRevision: 0, ...fields };
 }
 
 const remarks = (...keys: string[]) => keys.map((key) => ({ key, text: key }));
@@ -60,6 +60,8 @@ test("a connected mirror is awaited for longer, but a broken check is not", () =
   deepEqual(states({ isConnected: true }, WRITE, 90_000), ["silent"]);
   deepEqual(states({ cannotCheck: true }, WRITE), ["waiting"]);
   deepEqual(states({ cannotCheck: true }, WRITE, 2000), ["unchecked"]);
+  deepEqual(states({ cannotCheck: true, isConnected: true, uncheckedRevision: 8 }, WRITE, 2000), ["unchecked"]);
+  deepEqual(states({ cannotCheck: true, isConnected: true, uncheckedRevision: 7 }, WRITE, 2000), ["waiting"]);
   deepEqual(states({ cannotCheck: true }, null), ["unchecked"]);
 });
 

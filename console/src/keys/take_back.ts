@@ -77,7 +77,7 @@ class VerdictWait {
         yield notes;
         this.#updateUnanswered(notes);
         const awaited = notes.filter((note) => !isCovering(note));
-        if (awaited.some(({ verdict }) => mayBeValidating(verdict))) limitMs = Math.min(waitedMs + WAIT_MS, CONNECTED_WAIT_MS);
+        if (awaited.some(({ verdict }) => mayBeValidating(verdict, written))) limitMs = Math.min(waitedMs + WAIT_MS, CONNECTED_WAIT_MS);
         if (!awaited.length || waitedMs >= limitMs) return;
       }
       await pause(WAITING_POLL_MS);

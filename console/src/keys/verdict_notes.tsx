@@ -18,7 +18,7 @@ function headline(note: Note): string {
     case "rejected":
       return `${name} rejects ${settings}. It ignores later changes until this is fixed.`;
     case "waiting":
-      return verdict.isConnected && !verdict.cannotCheck ? `${name} is validating this change… Keep this tab open until its verdict.` : `Waiting for the verdict of ${name}…`;
+      return verdict.isConnected ? `${name} is validating this change… Keep this tab open until its verdict.` : `Waiting for the verdict of ${name}…`;
     case "unchecked":
       return `${name} cannot check ${folderName(verdict.prefix)}, and ignores changes until its check works. See its log.`;
     case "silent":

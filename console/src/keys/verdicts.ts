@@ -57,6 +57,8 @@ export interface Verdict {
   isConnected: boolean | null;
   /** Whether the mirror withholds newer keys, because its check is broken. */
   cannotCheck: boolean;
+  /** With `cannotCheck`, the last revision that the mirror has tried to check. */
+  uncheckedRevision: number;
   /** The user of a mirror that writes a file, or "". */
   user: string;
 }
@@ -93,7 +95,9 @@ export function recordWrite(keys: string[], revision: number): void {
 
 export const overlap = (one: string, other: string): boolean => one.startsWith(other) || other.startsWith(one);
 
-export const mayBeValidating = ({ isConnected, cannotCheck }: Verdict): boolean => (isConnected || isConnected === null) && !cannotCheck;
+export function mayBeValidating({ isConnected, cannotCheck, uncheckedRevision }: Verdict, written: Written): boolean {
+  return (isConnected || isConnected === null) && !(cannotCheck && uncheckedRevision >= written.revision);
+}
 
 function standingState({ isCurrent, isAccepted, cannotCheck }: Verdict): Note["state"] | null {
   if (cannotCheck) return "unchecked";
@@ -105,7 +109,7 @@ function stateOf(verdict: Verdict, folder: string | null, written: Written | nul
   const isAffected = written && (written.keys?.some((key) => key.startsWith(prefix)) ?? overlap(written.prefix, prefix));
   if (!isAffected) return folder !== null && overlap(folder, prefix) ? standingState(verdict) : null;
   if (isCurrent || verdict.revision >= written.revision) return isAccepted ? "accepted" : "rejected";
-  if (waitedMs < (mayBeValidating(verdict) ? CONNECTED_WAIT_MS : WAIT_MS)) return "waiting";
+  if (waitedMs < (mayBeValidating(verdict, written) ? CONNECTED_WAIT_MS : WAIT_MS)) return "waiting";
   return verdict.cannotCheck ? "unchecked" : "silent";
 }
 

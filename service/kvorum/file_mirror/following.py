@@ -64,6 +64,10 @@ class Listener:
     def validated(self, progress: Progress) -> None:
         """Note the result of a validation."""
 
+    def can_check(self) -> bool:
+        """Return whether the newest keys, which could not be checked, now can be."""
+        return True
+
     def failed(self, error: ClientError) -> None:
         """Note that the first read has failed, and that no retry will help."""
 
@@ -104,7 +108,7 @@ class _State(MirrorState[bytes]):
         callbacks = super().publish(checked, copies, is_first=is_first)
         newest = SavedKeys(self.prefix, self._read_revision, list(self._items.values()))
         self.progress = Progress(newest, self._accepted)
-        self.is_unchecked = _is_unchecked(checked)
+        self.is_unchecked = is_unchecked(checked)
         return callbacks
 
     @override
@@ -127,13 +131,14 @@ class _State(MirrorState[bytes]):
 
     @override
     def _report(self, keys: SavedKeys, checked: Checked) -> ValidationReport:
-        if not _is_unchecked(checked):  # The validator has tested the last valid keys itself.
+        if not is_unchecked(checked):  # The validator has tested the last valid keys itself.
             return report_of(keys, checked, None, self._valid_revision)
         last = StoredVerdict(0, 0, 0, [], []) if self.report is None else self.report.verdict
         return ValidationReport(replace(last, unchecked_revision=keys.revision), None, None)
 
 
-def _is_unchecked(checked: Checked) -> bool:
+def is_unchecked(checked: Checked) -> bool:
+    """Return whether a validation could neither accept nor reject the keys."""
     return checked.error is not None and not checked.problems
 
 
@@ -199,14 +204,24 @@ class _Worker(MirrorWorker):
         if state.has_accepted and not state.is_unchecked:
             self._failures = 0
         elif self._retry is None:
-            self._failures += 1
-            retry = self._retry = Timer(retry_delay_s(self._failures), self._read_again)
-            retry.daemon = True
-            retry.start()
+            self._retry_later()
+
+    def _retry_later(self) -> None:
+        self._failures += 1
+        retry = self._retry = Timer(retry_delay_s(self._failures), self._read_again)
+        retry.daemon = True
+        retry.start()
 
     def _read_again(self) -> None:
+        """Read only once the check works, because no change can interrupt a read."""
+        state = self._mirror.state
+        if self.is_stopped:
+            return
+        if state.has_accepted and state.is_unchecked and not self._listener.can_check():
+            self._retry_later()
+            return
         self._retry = None
-        if not self.is_stopped:
+        if state.is_unchecked or not state.has_accepted:
             self.catch_up(self._executor.limits.timeout_s)
 
     def keep(self, keys: SavedKeys) -> None:

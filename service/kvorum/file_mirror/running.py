@@ -19,7 +19,7 @@ from kvorum.client.model import Change, KeyValue
 from kvorum.client.tool_client import ToolClient, is_mistake
 from kvorum.client.typed_settings.fields import Checked
 from kvorum.file_mirror.definition import Definition
-from kvorum.file_mirror.following import FileMirror, Listener, Progress, Valid
+from kvorum.file_mirror.following import FileMirror, Listener, Progress, Valid, is_unchecked
 from kvorum.file_mirror.reloading import POLL_S, Installer, reload, retry_delay_s
 from kvorum.file_mirror.schedule import Schedule
 from kvorum.file_mirror.validation import GaveWay
@@ -142,6 +142,12 @@ class Service(Listener):
             if self._validator.retry(newest):
                 self._retry_s = monotonic()
 
+    def _can_check(self) -> bool:
+        assert self._progress is not None, "only a validation is repeated"
+        with suppress(GaveWay), self._validator.giving_way(self._has_other_work):
+            return not is_unchecked(self._validator.validate(self._progress.newest.items))
+        return False
+
     def _update(self, new: Valid | None) -> None:
         """Install the chosen settings with the newest registrations."""
         chosen = self._chosen = new or self._chosen
@@ -182,10 +188,16 @@ class Service(Listener):
 
     # --- Called by the mirror's threads ----------------------------------------------------
 
-    def _validate_in_main(self, items: list[KeyValue]) -> Checked:
-        result = Future[Checked]()
-        self._work.put(lambda: result.set_result(self._validator.validate(items)))
+    def _run_in_main[T](self, work: Callable[[], T]) -> T:
+        result = Future[T]()
+        self._work.put(lambda: result.set_result(work()))
         return result.result()
+
+    def _validate_in_main(self, items: list[KeyValue]) -> Checked:
+        return self._run_in_main(partial(self._validator.validate, items))
+
+    def can_check(self) -> bool:
+        return self._run_in_main(self._can_check)
 
     def arrived(self, change: Change) -> None:
         facts = change.revision, change.changeset, len(change.events), monotonic()

@@ -133,6 +133,9 @@ class Verdict(Struct, frozen=True, rename="camel"):
         bool,
         Meta(description="Whether its check does not work, so that it withholds newer settings."),
     ] = False
+    unchecked_revision: Annotated[
+        int, Meta(description="With `cannotCheck`: the last revision that it has tried to check.")
+    ] = 0
     user: Annotated[
         str, Meta(description="The user of a `kvorum mirror`, as the mirror reports it.")
     ] = ""

@@ -48,6 +48,11 @@ class Write(Struct):
     def is_covered_by(self, verdict: Verdict) -> bool:
         return verdict.is_current or 0 < self.revision <= verdict.revision
 
+    def may_be_validated_by(self, verdict: Verdict) -> bool:
+        """Return whether a mirror that does not cover this write may still be working on it."""
+        has_failed = verdict.cannot_check and self.first_revision <= verdict.unchecked_revision
+        return verdict.is_connected is not False and not has_failed
+
     def is_rejected_by(self, verdict: Verdict) -> bool:
         """Return whether a verdict rejects settings that include this write."""
         is_included = 0 < self.first_revision <= verdict.revision and self.is_covered_by(verdict)
@@ -102,7 +107,7 @@ class VerdictWait:
                 yield verdicts
                 awaited = [verdict for verdict in verdicts if not write.is_covered_by(verdict)]
                 self.unanswered = _unanswered(running, verdicts, write)
-                if any(map(_may_be_validating, awaited)):
+                if any(map(write.may_be_validated_by, awaited)):
                     limit_s = min(waited_s + WAIT_S, CONNECTED_WAIT_S)
                 if not awaited or waited_s >= limit_s:
                     return
@@ -123,10 +128,6 @@ class VerdictWait:
 
     def _warn(self, text: str) -> None:
         self._console.warn(printable(text))
-
-
-def _may_be_validating(verdict: Verdict) -> bool:
-    return verdict.is_connected is not False and not verdict.cannot_check
 
 
 def _unanswered(

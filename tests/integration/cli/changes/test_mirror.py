@@ -6,6 +6,7 @@ from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Any
 
+import httpx
 import pytest
 
 from kvorum.cli.keys import verdict_wait
@@ -18,6 +19,7 @@ SCHEMA = {"required": ["rate"], "properties": {"rate": {"type": "integer"}}}
 CHECK = """
 while [ -e hold ]; do touch held; sleep 0.05; done
 while grep -q hangs "$KVORUM_FILE" && [ ! -e cured ]; do touch hanging; sleep 0.05; done
+while grep -q odd "$KVORUM_FILE" && [ -e stuck ]; do touch hanging; sleep 0.05; done
 [ ! -e broken ] && ! grep hunter2 "$KVORUM_FILE"
 """
 
@@ -29,6 +31,7 @@ class Site:
         self.node = node
         self.client = client
         self.prefix = prefix
+        self.log = ""
         self.kvorum = CommandLine(node.url)
         Path("schema.json").write_text(json.dumps(SCHEMA))
         self.put("rate", 1)
@@ -43,9 +46,9 @@ class Site:
             self.await_verdict("isCurrent")
             yield
             process.terminate()
-            code, _out, log = ended(process)
+            code, _out, self.log = ended(process)
             assert code == 0
-            assert "Traceback" not in log
+            assert "Traceback" not in self.log
 
     def put(self, name: str, value: object, **options: Any) -> None:
         """Write a key, and wait for no verdict."""
@@ -133,6 +136,18 @@ def test_a_registration_that_hangs_the_check_is_retried_beside_other_changes(sit
         site.await_file(rate=2, servers={"a": "hangs"})
 
 
+def test_the_retry_of_a_broken_check_gives_way_to_a_correction(site: Site) -> None:
+    with site.mirrored():
+        Path("broken").touch()
+        site.put("mode", "odd")
+        site.await_verdict("cannotCheck")
+        Path("stuck").touch()
+        eventually("a retry", Path("hanging").exists)
+        Path("broken").unlink()
+        assert "accepts" in site.kvorum("put", f"{site.prefix}mode", "even").err
+    assert "did not finish" not in site.log
+
+
 def test_once_leaves_a_copy_but_no_verdict(site: Site) -> None:
     site.kvorum(*site.words(), "--once")
     site.put("rate", "many")
@@ -206,3 +221,20 @@ def test_a_user_that_may_only_read_gives_verdicts(
         with web.started("mirror", "app/", "app.conf", "--template", "t.j2"):
             eventually("a verdict", lambda: "accepts" in root("put", "app/a", "1").err)
             assert "web mirror rejects this change" in root("del", "app/name", code=1).err
+            assert connected_applications(node, root) == ["web"]
+
+
+def connected_applications(node: NodeProcess, root: CommandLine) -> list[str]:
+    """List them while the user ``web`` has a watch that names another application's verdict."""
+    key = "_mirrors/app/@other/verdict/v1/@t/"
+    stored = {"revision": 1, "keyCount": 1, "validRevision": 1, "problems": [], "warnings": []}
+    root("put", key, json.dumps(stored))
+    headers = {"X-Kvorum-Verdict-Key": key, "X-Kvorum-Connections": "true"}
+    with (
+        httpx.Client(base_url=node.url, auth=("web", "correct horse battery"), timeout=60) as web,
+        web.stream("GET", "/watch?prefix=app/", headers=headers) as watch,
+    ):
+        assert watch.is_success
+        verdicts = web.get("/verdicts", headers=headers).json()["verdicts"]
+    assert len(verdicts) == 2
+    return [verdict["application"] for verdict in verdicts if verdict["isConnected"]]

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.usefixtures("virtual_clock")
 EARLIER = Verdict("web/", "web", "mirror", 7, 7, True, False, [], [])
 CONNECTED = replace(EARLIER, is_connected=True)
 UNKNOWN = replace(EARLIER, is_connected=None)
-UNCHECKED = replace(EARLIER, cannot_check=True)
+UNCHECKED = replace(EARLIER, cannot_check=True, unchecked_revision=8)
 ACCEPTED = replace(EARLIER, revision=8, is_current=True)
 REJECTED = replace(ACCEPTED, is_accepted=False, problems=[Remark("web/on", "on is invalid")])
 
@@ -106,6 +106,12 @@ def test_the_wait_ends_when_no_verdict_can_come(
     node.verdict_at = lambda now_s: first if now_s < 5 else then
     node.put(code=code)
     assert node.elapsed_s < 8
+
+
+def test_a_mirror_that_could_not_check_earlier_settings_is_awaited(node: Node) -> None:
+    earlier = replace(CONNECTED, revision=6, cannot_check=True, unchecked_revision=7)
+    node.verdict_at = lambda now_s: earlier if now_s < 5 else ACCEPTED
+    assert "accepts" in node.put()
 
 
 def test_a_mirror_may_reconnect(node: Node) -> None:
