@@ -433,10 +433,7 @@ def _staleness(staleness: Staleness) -> bytes:
 
 
 class FastRequest(ABC):
-    """A fast path request in progress, which receives its result from the node like a future.
-
-    The writes of a changeset use the service's future-based methods.
-    """
+    """A fast path request in progress, which receives its result from the node like a future."""
 
     __slots__ = (
         "_after_index",
@@ -593,10 +590,7 @@ class _Write(FastRequest):
         if self._write.previous:
             kv = self.kv = authorize_previous(kv, self._write.key)
         command = command_for(self.request_id, self._write)
-        if self._label is not None:
-            self._wait_for(kv.propose(command, self._label))
-        else:
-            kv.submit(command, self, may_repeat=self._is_retryable)
+        kv.submit(command, self, may_repeat=self._is_retryable, label=self._label)
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
@@ -648,23 +642,16 @@ class _Txn(FastRequest):
 
     def _submit(self, kv: KvService) -> None:
         txn = self._txn
-        if self._label is not None:
-            running = kv.txn(self.request_id, txn.compares, txn.then, txn.orelse, self._label)
-            self._wait_for(asyncio.ensure_future(running))
-        else:
-            request = Transaction(self.request_id, txn.compares, txn.then, txn.orelse)
-            kv.submit(request, self, may_repeat=self._is_retryable)
+        request = Transaction(self.request_id, txn.compares, txn.then, txn.orelse)
+        kv.submit(request, self, may_repeat=self._is_retryable, label=self._label)
 
     def response(self) -> EncodedResponse:
-        kv, result, txn = self.kv, self.result, self._txn
-        outcome = result if isinstance(result, Outcome) else result.outcome
+        kv, outcome, txn = self.kv, self.result, self._txn
         if self.route == "/batch":
             return batch_response(kv, outcome)
         if outcome.status not in BRANCH_RAN:
             return txn_response(kv, outcome, None)
-        if result is outcome:
-            result = kv.txn_result(outcome, txn.then, txn.orelse)
-        return txn_response(kv, outcome, result.results)
+        return txn_response(kv, outcome, kv.txn_result(outcome, txn.then, txn.orelse).results)
 
     def operation(self) -> Operation:
         return txn_operation(self.route, self._txn)
