@@ -49,6 +49,8 @@ class _Sleeper:
 
     def withdraw(self, job: _Job) -> bool:
         """Remove ``job``, and return False if it has been started or withdrawn before."""
+        if job not in self.jobs:  # Examining an exception would cost as much as a request.
+            return False
         try:
             self.jobs.remove(job)
         except ValueError as error:
@@ -100,7 +102,7 @@ class SpareThreads:
 def _pop[T](items: list[T]) -> T | None:
     """Remove the last item in one step, or return None if there is none."""
     try:
-        return items.pop()
+        return items.pop() if items else None
     except IndexError as error:
         raise_interruption(error)
         return None

@@ -22,7 +22,7 @@ from asyncio import Future
 from bisect import bisect_left, insort
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager, suppress
-from functools import partial
+from functools import lru_cache, partial
 from hashlib import sha256
 from math import inf
 from typing import Any, NamedTuple
@@ -935,13 +935,18 @@ class LockService:
 
     def key_prefix(self, name: str) -> bytes:
         """Return the key prefix of the waiters of lock ``name``. The lease ID follows it."""
-        return QueueName(self._kind, name).prefix.encode()
+        return _key_prefix(self._kind, name)
 
     def _end_of_prefix(self, name: str) -> bytes:
         return self.key_prefix(name)[:-1] + b"0"
 
     def _key(self, name: str, lease: str) -> bytes:
         return self.key_prefix(name) + lease.encode()
+
+
+@lru_cache(256)  # A request needs it several times.
+def _key_prefix(kind: Kind, name: str) -> bytes:
+    return QueueName(kind, name).prefix.encode()
 
 
 def _check_outcome(outcome: Outcome, lease: str) -> None:
