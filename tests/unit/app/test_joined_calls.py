@@ -25,6 +25,7 @@ from kvorum.client import (
     ValueMismatch,
     Written,
 )
+from kvorum.client.aio import joining as task_joining
 from kvorum.client.sync import joining as thread_joining
 from kvorum.errors import Overloaded
 from kvorum.net.asgi import EncodedResponse
@@ -120,6 +121,35 @@ async def test_the_tasks_that_a_group_wakes_stay_together() -> None:
         assert node.count("/key/{key}") == 20
         assert node.count("/joined") == 3
         assert node.client._executor._state.sender._woken == 0
+
+
+async def test_a_call_of_a_busy_client_leaves_with_those_that_the_next_response_causes(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(task_joining, "WAIT_S_MAX", 3600)
+    async with serving(is_direct=True) as node:
+
+        async def write_twice() -> None:
+            await node.client.put("k", 1)
+            await node.client.put("k", 2)
+
+        puts = [node.client.put("k", n) for n in range(2 + task_joining.IN_FLIGHT_MIN)]
+        busy = await node.hold(*puts, write_twice())
+        late = asyncio.Task(node.client.put("late", 1), eager_start=True)
+        node.service.release()
+        await asyncio.gather(*busy, late)
+        assert node.count("/joined") == 2
+        assert not node.client._executor._state.sender._in_flight
+
+
+async def test_a_call_of_a_busy_client_does_not_wait_for_a_slow_response() -> None:
+    async with serving(is_direct=True) as node:
+        count = 2 + task_joining.IN_FLIGHT_MIN
+        busy = await node.hold(*(node.client.put("k", n) for n in range(count)))
+        late = asyncio.ensure_future(node.client.put("late", 1))
+        await soon(lambda: len(node.service.held) == count + 1)
+        node.service.release()
+        await asyncio.gather(*busy, late)
 
 
 async def test_calls_in_turn_are_not_joined() -> None:

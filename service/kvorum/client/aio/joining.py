@@ -3,11 +3,14 @@
 The first call of an iteration is sent at once, so a lone call never waits. Further calls of its
 kind are collected in a group, which is sent when the iteration ends or the group is full. If a
 response has just woken other tasks, the first call is collected too: sent singly, it would cost a
-log entry. :mod:`kvorum.client.wire.join_rules` has the rules.
+log entry. For the same reason, while many joined calls of its kind are in flight, it waits briefly
+for their response, and for the calls that follow it. :mod:`kvorum.client.wire.join_rules` has the
+rules.
 """
 
 import asyncio
 from asyncio import Future, Task
+from collections import Counter
 from collections.abc import Hashable, Sequence
 from contextvars import Context
 
@@ -18,11 +21,17 @@ from kvorum.client.wire.join_rules import JoinPauses, joined_step, kind_of, repl
 from kvorum.client.wire.retry import NoResponse, Reply, Send
 from kvorum.schemas.joined import CALLS_MAX
 
+IN_FLIGHT_MIN = 16
+"""With fewer joined calls in flight, the client is not busy enough to delay a new one."""
+WAIT_S_MAX = 0.002
+"""How long such a call waits for their response."""
+
 
 class _Group:
     """The calls that share a request. Each has a future, which its caller may cancel."""
 
-    def __init__(self, first: Send, default_headers: Query) -> None:
+    def __init__(self, kind: Hashable, first: Send, default_headers: Query) -> None:
+        self.kind = kind
         self.first = first
         self.default_headers = default_headers
         self.requests: dict[Future[Reply], bytes] = {}
@@ -43,6 +52,7 @@ class Joiner:
         self._pauses = JoinPauses()
         self._in_progress = 0  # Only the calls that may join.
         self._woken = 0  # The calls whose reply has arrived, and whose tasks have yet to run.
+        self._in_flight: Counter[Hashable] = Counter()  # The joined calls of each kind.
         self._collecting: dict[Hashable, _Group] = {}
 
     async def exchange(self, step: Send, headers: Query, streams: list[OpenStream]) -> Reply:
@@ -57,7 +67,7 @@ class Joiner:
             reply: Future[Reply] = self._loop.create_future()
             group.requests[reply] = request
             if len(group.requests) == CALLS_MAX:
-                self._collecting[kind_of(step, headers)] = _Group(step, headers)
+                self._collecting[group.kind] = _Group(group.kind, step, headers)
                 self._send(group)
             try:
                 return await reply
@@ -73,16 +83,17 @@ class Joiner:
         """Return the group that a call can join, or None if the call is to be sent at once."""
         kind = kind_of(step, headers)
         group = self._collecting.get(kind)
-        if group is None and not self._pauses.is_paused(step.endpoint, self._loop.time()):
-            if not self._collecting:
-                self._loop.call_soon(self._send_all)
-            group = self._collecting[kind] = _Group(step, headers)
-            return group if self._woken else None
-        return group
+        if group is not None or self._pauses.is_paused(step.endpoint, self._loop.time()):
+            return group
+        group = self._collecting[kind] = _Group(kind, step, headers)
+        if not self._woken and self._in_flight[kind] >= IN_FLIGHT_MIN:
+            self._loop.call_later(WAIT_S_MAX, self._send_collected, kind)
+            return group
+        self._loop.call_soon(self._send_collected, kind)
+        return group if self._woken else None
 
-    def _send_all(self) -> None:
-        collecting, self._collecting = self._collecting, {}
-        for group in collecting.values():
+    def _send_collected(self, kind: Hashable) -> None:
+        if (group := self._collecting.pop(kind, None)) is not None:
             self._send(group)
 
     def _send(self, group: _Group) -> None:
@@ -90,6 +101,7 @@ class Joiner:
         if len(group.requests) < 2:
             self._wake(group, [None] * len(group.requests))
             return
+        self._in_flight[group.kind] += len(group.requests)
         step = joined_step(group.first, list(group.requests.values()))
         exchange = self._pool.exchange(step, group.default_headers, [])
         # An empty context, because the request belongs to none of its callers' traces.
@@ -98,6 +110,7 @@ class Joiner:
 
     def _deliver(self, group: _Group, task: Task[Response | NoResponse]) -> None:
         group.task = None
+        self._in_flight -= Counter({group.kind: len(group.requests)})  # This drops a count of 0.
         try:
             outcome = task.result()
         except (asyncio.CancelledError, Exception) as error:  # noqa: BLE001  # each call retries
@@ -106,6 +119,8 @@ class Joiner:
         if not task.cancelled():
             self._pauses.record(group.first.endpoint, replies, self._loop.time())
         self._wake(group, replies)
+        if group.kind in self._collecting:  # This runs after the woken tasks.
+            self._loop.call_soon(self._send_collected, group.kind)
 
     def _wake(self, group: _Group, replies: Sequence[Reply]) -> None:
         for future, reply in zip(group.requests, replies, strict=True):
