@@ -30,6 +30,7 @@ BREAKS: tuple[Break, ...] = (
     Break("Scripts that run `import --replace` or `--merge`"),
     Break("Programs that pass a strict pydantic type to `value` or `update`"),
     Break("Scripts that run `kvorum txn`"),
+    Break("Scripts that write settings"),
     Break("Imports of INI files with an ambiguous line"),
 )
 

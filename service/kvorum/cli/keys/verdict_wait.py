@@ -18,6 +18,7 @@ WAIT_S = 2.0
 _POLL_S = 0.05
 _SLOW_POLL_S = 0.2
 _PROGRESS_S = 10
+_BLOCKED_STATUSES = (401, 403, 404, 405)
 
 
 class Write(Struct):
@@ -118,7 +119,7 @@ class VerdictWait:
 
     def _gives_up(self, error: ClientError, waited_s: float) -> bool:
         """Return whether a failed read ends the wait."""
-        if is_unknown_route(error):  # Such a node has no verdicts.
+        if not self.unanswered and _is_route_absent(error):
             self._warn(f"warning: cannot read the applications' verdicts: {error}")
             return True
         limit_s = CONNECTED_WAIT_S if self.unanswered else self.client.executor.limits.timeout_s
@@ -128,6 +129,13 @@ class VerdictWait:
 
     def _warn(self, text: str) -> None:
         self._console.warn(printable(text))
+
+
+def _is_route_absent(error: ClientError) -> bool:
+    """Return whether the endpoint serves no verdicts, as a proxy that passes only keys does."""
+    problem = error.problem
+    is_blocked = problem is not None and not problem.kind and problem.status in _BLOCKED_STATUSES
+    return is_blocked or is_unknown_route(error)
 
 
 def _unanswered(

@@ -32,6 +32,7 @@ class Node:
 
     def __init__(self) -> None:
         self.verdict_at: Callable[[float], Verdict | None] = lambda _: ACCEPTED
+        self.proxy_status_at: Callable[[float], int] = lambda _: 0  # of a blocked /verdicts
         self.transport = httpx.MockTransport(self._respond)
         self._started_s = time.monotonic()
 
@@ -47,6 +48,8 @@ class Node:
             return written(8)
         if request.url.path != "/verdicts":  # like a node of the last release
             return problem_response(404, "unknown-route", "no route matches this path")
+        if status := self.proxy_status_at(self.elapsed_s):
+            return httpx.Response(status, text="<html>")
         verdict = self.verdict_at(self.elapsed_s)
         if verdict is None:
             return httpx.Response(200, text="<html>")
@@ -106,6 +109,19 @@ def test_the_wait_ends_when_no_verdict_can_come(
     node.verdict_at = lambda now_s: first if now_s < 5 else then
     node.put(code=code)
     assert node.elapsed_s < 8
+
+
+@pytest.mark.parametrize("status", [403, 404])
+def test_a_proxy_that_blocks_the_verdicts_fails_no_write(node: Node, status: int) -> None:
+    node.proxy_status_at = lambda _: status
+    assert "cannot read the applications' verdicts" in node.put()
+    assert node.elapsed_s < 1
+
+
+def test_a_proxy_does_not_excuse_a_mirror_that_is_known_to_run(node: Node) -> None:
+    node.verdict_at = lambda _: CONNECTED
+    node.proxy_status_at = lambda now_s: 0 if now_s < 5 else 403
+    node.put(code=9)
 
 
 def test_a_mirror_that_could_not_check_earlier_settings_is_awaited(node: Node) -> None:
