@@ -11,7 +11,6 @@ from kvorum.mvcc.keys.store import Store
 from kvorum.mvcc.types import Event
 
 _key_of: Final = attrgetter("key")
-_record_of: Final = attrgetter("record")
 
 
 class Chunk:
@@ -58,8 +57,7 @@ class Chunk:
 
     def may_delete(self) -> bool:
         """Return False only if no revision deletes a key."""
-        entries = self._entries
-        return list in map(type, entries) or not all(map(_record_of, entries))
+        return any(isinstance(entry, list) or entry.record is None for entry in self._entries)
 
     def last_revision_in(self, folders: Container[bytes]) -> int:
         """Return the last revision that changes any of some of this chunk's folders."""
@@ -145,10 +143,15 @@ def sole_folder(entries: Sequence[Entry], events_max: int) -> bytes | None:
 
     The test gives up at a revision with several events if there are more than ``events_max``.
     """
-    first = entries[0]
-    if len(entries) == 1 and isinstance(first, Event):
-        return folder_of(first.key)
-    events = _few_events(entries, events_max) if list in map(type, entries) else entries
+    first, last = entries[0], entries[-1]
+    if not (isinstance(first, list) or isinstance(last, list)):
+        folder = folder_of(first.key)
+        if first is last:
+            return folder
+        if not last.key.startswith(folder):
+            return None
+    has_lists = any(isinstance(entry, list) for entry in entries)
+    events = _few_events(entries, events_max) if has_lists else entries
     if not events:
         return None
     keys: list[bytes] = list(map(_key_of, events))
