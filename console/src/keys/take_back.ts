@@ -213,8 +213,8 @@ export async function takeBackIfRejected(changeset: number): Promise<TakeBack | 
   return result;
 }
 
-/** Return whether later writes have replaced all that a take-back has restored. */
-export async function isSuperseded({ revert }: TakeBack): Promise<boolean> {
-  const page = await json<Page>("GET", `changesets/${revert}/revert`);
+/** Return whether later writes have replaced all that a changeset has written. */
+export async function isSuperseded(changeset: number): Promise<boolean> {
+  const page = await json<Page>("GET", `changesets/${changeset}/revert`);
   return !page.cursor && !page.items.some(isWritten);
 }

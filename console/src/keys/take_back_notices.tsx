@@ -10,13 +10,14 @@ import { TakeBackNote } from "./verdict_notes.tsx";
 
 const CHECK_MS = 3000;
 
-/** A notice is removed once its keys have newer values, because nothing is then left to apply. */
+/** A notice is removed once its keys have newer values, because its button then has nothing to change. A failed take-back stays until it is dismissed. */
 function Notice({ result, onRevert }: { result: TakeBack; onRevert: (changeset: number) => void }) {
   useEffect(() => {
-    if (result.outcome !== "takenBack" || !result.revert) return undefined;
+    const changeset = result.outcome === "noVerdict" ? result.rejected : result.outcome === "takenBack" ? result.revert : 0;
+    if (!changeset) return undefined;
     const check = async (): Promise<void> => {
       if (document.hidden || !isLive.peek()) return;
-      if (await isSuperseded(result).catch(() => false)) dismiss(result); // If that is unknown, it stays.
+      if (await isSuperseded(changeset).catch(() => false)) dismiss(result); // If that is unknown, it stays.
     };
     const timer = setInterval(() => void check(), CHECK_MS);
     return () => clearInterval(timer);

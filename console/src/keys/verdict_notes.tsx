@@ -91,7 +91,7 @@ function takeBackHeadline({ outcome, rejections }: TakeBack): string {
     case "unknown":
       return `Your change may not have been taken back, although ${names} rejected it.`;
     case "noVerdict":
-      return `Your change stays, but ${names ? `there is no verdict from ${names}` : "the verdicts of applications cannot be read"}. A later rejection takes nothing back.`;
+      return `Your change stays, but ${names ? `${names} gave no verdict in time` : "the verdicts of applications could not be read"}. A later rejection takes nothing back.`;
   }
 }
 

@@ -150,6 +150,7 @@ def test_a_take_back_is_reported_on_any_page_until_it_is_dismissed_or_superseded
     notice = "Your change was taken back, because shop v42 rejected it"
     page.open("keys", FOLDER, key=KEY)
     sign_in(page, "ann", PASSWORDS["ann"])
+    page.button("Edit")  # Opening a page would interrupt the sign-in.
     page.browser.execute_script("performance.now = () => 0")  # A slow machine ends no wait.
     save_and_leave()
     assert page.violations() == []
@@ -157,6 +158,22 @@ def test_a_take_back_is_reported_on_any_page_until_it_is_dismissed_or_superseded
     page.wait("the notice is dismissed", lambda: notice not in page.text)
 
     save_and_leave()
+    put(root, KEY, "70")
+    page.wait("the notice is superseded", lambda: notice not in page.text)
+
+
+@pytest.mark.usefixtures("shop")
+def test_a_missing_verdict_is_reported_until_the_change_is_superseded(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    notice = "Your change stays, but"
+    page.open("keys", FOLDER, key=KEY)
+    sign_in(page, "ann", PASSWORDS["ann"])
+    page.browser.execute_script("performance.now = () => Date.now() * 30")  # 90 s pass in 3.
+    MAY_VALIDATE.clear()
+    edit(page, "60")
+    page.sees(notice)
+    MAY_VALIDATE.set()
     put(root, KEY, "70")
     page.wait("the notice is superseded", lambda: notice not in page.text)
 
