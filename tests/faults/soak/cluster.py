@@ -5,11 +5,13 @@ import json
 import os
 import signal
 import ssl
+import time
 from collections import Counter
 from pathlib import Path
 
 from kvorum.node.status.load.accounts import USERS_MAX
-from tests.faults.soak.clients import Endpoint, Http
+from tests.faults.soak.clients import STEP_S_MAX, Endpoint, Http
+from tests.faults.soak.node import HISTORY_VIEWS
 from tests.support.net.certificates import Authority
 from tests.support.processes.nodes import PYTHON, NodeProcess, ProcessCluster
 from tests.support.processes.ports import free_port
@@ -18,6 +20,8 @@ from tests.support.wait import soon
 ROOT = Path(__file__).resolve().parents[3]
 PASSWORD = "correct horse battery"
 RESIDENT, DESCRIPTORS, SERIES = "resident KiB", "descriptors", "metric series"
+FOLDER_BYTES = "bytes in the folders' histories"
+HISTORY_BYTES_MAX = 1 << 20
 USER_SERIES_MAX = 4 * USERS_MAX
 
 SETTINGS = {
@@ -32,6 +36,7 @@ SETTINGS = {
     # The smallest limits, so that the warm-up can fill everything that is meant to grow.
     "OUTCOMES_COUNT_MAX": "1000",
     "HISTORY_REVISIONS_MAX": "2000",
+    "HISTORY_BYTES_MAX": str(HISTORY_BYTES_MAX),
     "SNAPSHOT_ENTRIES": "50",
     "SNAPSHOT_KEEP_ENTRIES": "10",
     "WAL_SEGMENT_BYTES": "262144",
@@ -81,9 +86,9 @@ class SoakCluster(ProcessCluster):
         """Return the node's object counts, resident memory, descriptors and metric series."""
         async with Http(self.endpoint(node, "REST_ADDRESS")) as rest:
             metrics = (await rest.send("GET", "/metrics")).body.splitlines()
-        file = await _request_census(node, signal.SIGUSR1)
-        counts = await asyncio.to_thread(_read_counts, file, node.process.pid)
+        counts = await _count_without_views(node)
         counts[SERIES] = count_series(metrics)
+        counts[FOLDER_BYTES] = _gauge(metrics, b"kvorum_folder_history_bytes")
         return counts
 
     async def collect_garbage(self) -> Counter[str]:
@@ -114,12 +119,29 @@ async def _request_census(node: NodeProcess, number: signal.Signals) -> Path:
     return file
 
 
+async def _count_without_views(node: NodeProcess) -> Counter[str]:
+    """Take a census once no scrub or snapshot holds a second, older copy of the histories."""
+    deadline_s = time.monotonic() + STEP_S_MAX
+    while True:
+        file = await _request_census(node, signal.SIGUSR1)
+        counts = await asyncio.to_thread(_read_counts, file, node.process.pid)
+        if not counts[HISTORY_VIEWS]:
+            return counts
+        assert time.monotonic() < deadline_s, "views of the histories are never released"
+        await asyncio.sleep(0.2)
+
+
 def _read_counts(census: Path, pid: int) -> Counter[str]:
     counts = Counter[str](json.loads(census.read_text()))
     pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
     counts[RESIDENT] = pages * os.sysconf("SC_PAGE_SIZE") >> 10
     counts[DESCRIPTORS] = len(list(Path(f"/proc/{pid}/fd").iterdir()))
     return counts
+
+
+def _gauge(metrics: list[bytes], name: bytes) -> int:
+    [value] = (line.split()[1] for line in metrics if line.startswith(name + b" "))
+    return int(float(value))
 
 
 def count_series(metrics: list[bytes]) -> int:

@@ -294,6 +294,16 @@ async def _passwords(etcd: Etcd, unique: str) -> None:
     await etcd("UserChangePassword", Status.FAILED_PRECONDITION, name=unique, password=PASSWORD)
 
 
+async def write_folders(endpoint: Endpoint, times: int = 1) -> None:
+    """Write to so many folders that each history is short, and is full after a few rounds."""
+    puts = [{"request_put": {"key": b"team-%d/a" % number}} for number in range(200)]
+    async with grpc_connection(endpoint) as client:
+        etcd = Etcd(over_grpc(client, endpoint.token), set())
+        for _ in range(times):
+            await etcd("Txn", success=puts[:100])
+            await etcd("Txn", success=puts[100:])
+
+
 async def fill_tables(endpoint: Endpoint) -> None:
     """Fill the bounded tables that ordinary rounds would take minutes to fill."""
     async with grpc_connection(endpoint) as client:
@@ -301,3 +311,4 @@ async def fill_tables(endpoint: Endpoint) -> None:
         for _ in range(11):
             await asyncio.gather(*(etcd("LeaseGrant", TTL=2) for _ in range(100)))
             await asyncio.gather(*(etcd("Put", key=b"e/a") for _ in range(200)))
+    await write_folders(endpoint, times=40)  # These fill the shared history, and then their own.

@@ -4,14 +4,23 @@ from collections import Counter
 from collections.abc import Sequence
 
 from kvorum.mvcc.table import BLOCK_ITEMS
-from tests.faults.soak.cluster import DESCRIPTORS, RESIDENT, SERIES
+from tests.faults.soak.cluster import DESCRIPTORS, FOLDER_BYTES, HISTORY_BYTES_MAX, RESIDENT, SERIES
 from tests.faults.soak.node import BLOCKS, SNAPSHOT_ROWS
 
 SAMPLES_MIN = 6
 OBJECTS_SLACK = 20
 SNAPSHOT_ROWS_MAX = 2 * BLOCK_ITEMS
 """A scrub and a snapshot can each hold one block of rows."""
-SLACK = {RESIDENT: 8192, BLOCKS: 3000, DESCRIPTORS: 2, SERIES: 20, SNAPSHOT_ROWS: SNAPSHOT_ROWS_MAX}
+FOLDER_BYTES_MIN = HISTORY_BYTES_MAX * 9 // 10
+"""The size from which the folders' histories count as full. They are cut by whole revisions."""
+SLACK = {
+    RESIDENT: 8192,
+    BLOCKS: 3000,
+    DESCRIPTORS: 2,
+    SERIES: 20,
+    SNAPSHOT_ROWS: SNAPSHOT_ROWS_MAX,
+    FOLDER_BYTES: HISTORY_BYTES_MAX - FOLDER_BYTES_MIN,
+}
 """The growth that is tolerated, however long the run is."""
 _CONTAINERS = [f"objects of builtins.{name}" for name in ("dict", "list", "tuple")]
 UNSETTLED_SLACK = SLACK | {BLOCKS: 10_000} | dict.fromkeys(_CONTAINERS, 200)
@@ -31,6 +40,11 @@ def growth(samples: Sequence[Counter[str]]) -> Counter[str]:
         for name in last[-1]
     }
     return +Counter(rises)
+
+
+def has_full_folders(sample: Counter[str]) -> bool:
+    """Return whether the folders' histories are at their limit, so that they should not grow."""
+    return FOLDER_BYTES_MIN <= sample[FOLDER_BYTES] <= HISTORY_BYTES_MAX
 
 
 def leaks(samples: Sequence[Counter[str]], *, is_settled: bool = True) -> list[str]:

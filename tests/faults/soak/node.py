@@ -18,8 +18,10 @@ from types import FrameType, FunctionType, MethodType
 from typing import Any
 
 from kvorum.cli.main import main
+from kvorum.mvcc.history.structs import PrefixHistoryView
 from kvorum.mvcc.keys.store_blocks import RowKind
 from kvorum.mvcc.leases.live_leases import Leases
+from kvorum.node.integrity import scrub
 from kvorum.node.status.load.accounts import SOURCES_MAX, TopK
 from kvorum.node.status.load.exchange import LoadExchange
 
@@ -28,6 +30,8 @@ BLOCKS = "allocated blocks"
 """All small allocations. They include objects that the garbage collector does not track."""
 SNAPSHOT_ROWS = "snapshot rows"
 """Counted apart from other tuples, because a paused scrub or snapshot holds a block of them."""
+HISTORY_VIEWS = f"objects of {PrefixHistoryView.__module__}.{PrefixHistoryView.__qualname__}"
+"""A scrub or a snapshot has one for each history. They keep its dropped rows in memory."""
 _FROZEN_LEASES: list[Leases] = []
 _FROZEN_LOADS: list[LoadExchange] = []
 
@@ -137,6 +141,7 @@ if __name__ == "__main__":
     census = Path(sys.argv[1])
     signal.signal(signal.SIGUSR1, lambda _number, _frame: write_census(census))
     signal.signal(signal.SIGUSR2, lambda _number, _frame: write_garbage(census))
+    scrub.SHARE = 2  # A measurement waits for the scrub, whose pauses could last for many rounds.
     sys.argv[1:] = ["serve"]
     with _mutant():
         main()

@@ -13,7 +13,7 @@ from tests.faults.soak.clients import (
     check_status,
     http_request,
 )
-from tests.faults.soak.cluster import PASSWORD, ROOT, SETTINGS
+from tests.faults.soak.cluster import PASSWORD, ROOT
 
 OPERATIONS = [
     (method.upper(), path)
@@ -148,8 +148,8 @@ async def _ranges(rest: Rest, unique: str) -> None:
     await rest.stream("/watch?prefix=r/")
     await rest.stream(f"/watch?prefix=r/&previous=true&fromRevision={page['revision'] - 5}")
     await rest.stream(f"/changes?after={page['revision'] - 5}")
-    # This also empties the folders' own histories, which would look like leaks until they are full.
-    await rest("POST /compact", {"keepRevisions": int(SETTINGS["HISTORY_REVISIONS_MAX"])})
+    # This keeps more revisions than the folders' histories have, so they stay full.
+    await rest("POST /compact", {"keepRevisions": 5000})
     await rest(f"PUT /retention?prefix=kept/{unique}/", {"bytesMax": 1024})
     await rest(f"PUT /key/kept/{unique}/a", {"value": 1, "ttlSeconds": 1})
     await rest("GET /retention")

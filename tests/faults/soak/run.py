@@ -2,7 +2,8 @@
 
 A round sends every kind of request once to each port of one node. Successive rounds alternate
 between the nodes, and between plaintext and TLS. Both nodes are measured after each round, and the
-first third of the run is the warm-up.
+first third of the run is the warm-up. The folders' histories are filled first, and each round then
+pushes some of their changes out.
 """
 
 import asyncio
@@ -15,14 +16,15 @@ from typing import Any
 
 from kvorum.etcd.api import METHODS
 from tests.faults.soak.clients import STEP_S_MAX, TransientRejection, abandon_dials
-from tests.faults.soak.cluster import DESCRIPTORS, RESIDENT, SERIES, SoakCluster
+from tests.faults.soak.cluster import DESCRIPTORS, FOLDER_BYTES, RESIDENT, SERIES, SoakCluster
 from tests.faults.soak.etcd_requests import (
     fill_tables,
     repeat_gateway,
     repeat_grpc,
     repeat_native_grpc,
+    write_folders,
 )
-from tests.faults.soak.growth import SAMPLES_MIN, growth, leaks
+from tests.faults.soak.growth import SAMPLES_MIN, growth, has_full_folders, leaks
 from tests.faults.soak.node import BLOCKS
 from tests.faults.soak.outages import abandon_writes, stop_during_requests
 from tests.faults.soak.rest_requests import OPERATIONS, fill_recent_reads, repeat_rest
@@ -34,6 +36,7 @@ ROUNDS_PER_OUTAGE = 11
 SETTLED_S = 60
 """A shorter warm-up leaves request outcomes growing, because they are kept for at least 20 s."""
 REPORT_S = 120
+REPORTED = (BLOCKS, RESIDENT, DESCRIPTORS, SERIES, FOLDER_BYTES)
 INTERRUPTED_SHARE_MAX = 0.1
 """Elections on a busy machine may interrupt some steps, but not so many that a leak could hide."""
 
@@ -98,6 +101,7 @@ class Soak:
             await self._step(abandon_writes(cluster, number, f"o{count}", tls=tls))
 
         async def other_ports() -> None:
+            await self._step(write_folders(etcd))
             await self._step(repeat_grpc(etcd, f"g{count}", self._methods))
             await self._step(repeat_gateway(etcd, f"j{count}", self._methods))
             await self._step(repeat_native_grpc(etcd))
@@ -119,7 +123,7 @@ class Soak:
 
     def _report(self, elapsed_s: float) -> None:
         for number, counts in enumerate(self.samples[-1], 1):
-            shown = ", ".join(f"{counts[n]} {n}" for n in (BLOCKS, RESIDENT, DESCRIPTORS, SERIES))
+            shown = ", ".join(f"{counts[name]} {name}" for name in REPORTED)
             self._say(f"{elapsed_s:.0f} s, {len(self.samples)} rounds, node {number}: {shown}")
 
     def _problems(self, warm_up: int, *, is_settled: bool) -> list[str]:
@@ -127,6 +131,8 @@ class Soak:
         for number, samples in enumerate(zip(*self.samples[warm_up:], strict=True), 1):
             self._say(f"largest rises on node {number}: {dict(growth(samples).most_common(5))}")
             problems += [f"node {number}: {leak}" for leak in leaks(samples, is_settled=is_settled)]
+            if not all(map(has_full_folders, samples)):
+                problems.append(f"node {number}: the folders' histories were not at their limit")
         unsent = [" ".join(each) for each in OPERATIONS if each not in self._operations]
         unsent += sorted(METHODS.keys() - self._methods)
         if unsent:
