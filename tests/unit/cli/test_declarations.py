@@ -8,7 +8,7 @@ from typing import get_args, get_type_hints
 
 import pytest
 
-from kvorum.cli.arguments import _declarations
+from kvorum.cli.arguments import TOPICS, _declarations
 from kvorum.cli.declarations import Inherited, declare, flag, optional, required
 from kvorum.cli.parsers.common import Command, CommandArguments, Commands, load
 from kvorum.cli.stdio import Console
@@ -21,7 +21,7 @@ def commands_of(group: Commands) -> Iterator[Command]:
 
 @pytest.mark.parametrize(
     "command",
-    [command for module in _declarations() for command in commands_of(module)],
+    [command for module in _declarations(TOPICS) for command in commands_of(module)],
     ids=lambda command: command._run,
 )
 def test_a_handler_takes_the_arguments_of_its_command(command: Command) -> None:
