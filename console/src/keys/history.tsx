@@ -146,7 +146,7 @@ export function HistoryList({ keyName, revision, onShow }: Properties) {
 
 function timeOf({ timeMs, ageMs }: Past): string {
   if (timeMs) return stampTime(timeMs);
-  return ageMs === null ? "" : `${duration(ageMs)} ago`;
+  return ageMs === null ? "" : `at least ${duration(ageMs)} ago`; // A lower bound stays true while the page is open.
 }
 
 function What({ past, older, isLast }: { past: Past; older: Past | undefined; isLast: boolean }) {

@@ -37,6 +37,16 @@ for (const name of ["setInterval", "setTimeout"]) {
   window[name] = (action, ms) => (ms === arguments[0] ? 0 : set(action, ms));
 }
 """
+# A key's history then looks like that of data from a format without times.
+_DROP_TIMES = """
+const ask = window.fetch;
+window.fetch = async (address, options) => {
+  const response = await ask(address, options);
+  if (!String(address).includes("/history?")) return response;
+  const text = (await response.text()).replace(/"timeMs":\\d+/g, '"timeMs":null');
+  return new Response(text, response);
+};
+"""
 ACCESS_PERIOD_MS = 3000
 LOCKS_PERIOD_MS = 5000
 
@@ -71,6 +81,18 @@ def test_a_search_and_a_folders_history_show_their_time(
     page.click("Close")
     page.find("[data-search]").send_keys("irs", Keys.ENTER)
     page.wait("the search's time", lambda: AS_OF.search(page.find(".found").text))
+
+
+def test_a_change_without_a_time_shows_its_age_as_a_lower_bound(
+    page: ConsolePage, store: httpx.Client
+) -> None:
+    put(store, "untimed/key", '"stored"')
+    page.open("keys", "untimed/", key="untimed/key")
+    page.sees("stored")
+    page.browser.execute_script(_DROP_TIMES)
+    page.click("History")
+    page.sees("created")
+    assert re.match("at least .+ ago", page.find(".past .age").text)
 
 
 def test_sizes_follow_this_tabs_delete_and_revert(page: ConsolePage, store: httpx.Client) -> None:

@@ -140,6 +140,7 @@ def test_a_take_back_is_reported_on_any_page_until_it_is_dismissed_or_superseded
     def save_and_leave() -> None:
         MAY_VALIDATE.clear()
         page.open("keys", FOLDER, key=KEY)
+        page.browser.execute_script("performance.now = () => 0")  # A slow machine ends no wait.
         edit(page, "-1")
         page.sees("Waiting for the verdict")
         page.browser.execute_script("location.hash = '#/live'")
@@ -151,7 +152,6 @@ def test_a_take_back_is_reported_on_any_page_until_it_is_dismissed_or_superseded
     page.open("keys", FOLDER, key=KEY)
     sign_in(page, "ann", PASSWORDS["ann"])
     page.button("Edit")  # Opening a page would interrupt the sign-in.
-    page.browser.execute_script("performance.now = () => 0")  # A slow machine ends no wait.
     save_and_leave()
     assert page.violations() == []
     page.click("Dismiss")
