@@ -74,7 +74,7 @@ def test_help_lists_every_command_once_under_a_topic() -> None:
 
 def test_all_exit_codes_are_listed() -> None:
     listed = {int(word) for word in EXIT_CODES.split() if word.isdecimal()}
-    assert listed == set(Exit) == {0, 1, 2, 3, 4, 5, 6, 7, 8, 130}
+    assert listed == set(Exit) == {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 130}
 
 
 ONE_OF_EACH_GROUP = (
