@@ -291,7 +291,7 @@ _SHARING = (
         [
             Query("max(kvorum_folder_histories{@node})", "folders"),
             Query(
-                "max(increase(kvorum_folder_history_evictions_total{@node}[1h]))", "evicted in 1 h"
+                f"max({increase('kvorum_folder_history_evictions_total', 'instance')})", "evicted"
             ),
         ],
         width=6,
