@@ -28,8 +28,9 @@ settings.register_profile(
 settings.register_profile("kvorum", settings.get_profile("random"), derandomize=True, database=None)
 settings.load_profile("kvorum")
 
-# Background jobs of a shell ignore SIGINT, and processes started by tests would inherit that.
+# Background jobs of a shell ignore these two, and processes started by tests would inherit that.
 signal.signal(signal.SIGINT, signal.default_int_handler)
+signal.signal(signal.SIGQUIT, signal.SIG_DFL)
 if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:  # as with nohup
     signal.signal(signal.SIGHUP, lambda _number, _frame: None)
 

@@ -390,6 +390,8 @@ MEANINGS: dict[str, Check] = {
     "list* query.after": as_if_omitted,
     "watchKeys header.Last-Event-ID": as_if_omitted,
     # Others.
+    "watchKeys header.X-Kvorum-Verdict-Key": as_if_omitted,
+    "listVerdicts header.X-Kvorum-Connections": as_if_omitted,
     "* header.Prefer": as_if_omitted,
     "* header.X-Kvorum-Message": as_if_omitted,
     "getKey header.If-None-Match": as_if_omitted,

@@ -10,6 +10,7 @@ from tests.support.processes.nodes import NodeProcess
 # The libraries are imported first, because they must use this system's real interfaces.
 AS_ON_WINDOWS = """
 import asyncio, getpass, httpcore, httpx, os, shutil, signal, ssl, subprocess, sys, uuid, zoneinfo
+import multiprocessing.spawn
 
 for name in ("HUP", "QUIT", "USR1", "USR2", "CHLD", "KILL", "PIPE", "ALRM"):
     delattr(signal, f"SIG{name}")
@@ -43,7 +44,9 @@ def test_the_client_commands_can_be_loaded() -> None:
 
 def test_files_and_locks_work(node: NodeProcess, own: str, tmp_path: Path) -> None:
     export = f"export {tmp_path}/keys.jsonl --prefix {own}"
-    revoke = f"{sys.executable} -m kvorum.cli.main lease revoke $KVORUM_LOCK_LEASE"
+    kvorum = f"{sys.executable} -m kvorum.cli.main"
+    revoke = f"{kvorum} lease revoke $KVORUM_LOCK_LEASE"
+    await_registration = f"until {kvorum} get {own}a; do sleep 0.1; done"
     printed = on_windows(
         RUN,
         f"put {own}color green",
@@ -53,7 +56,7 @@ def test_files_and_locks_work(node: NodeProcess, own: str, tmp_path: Path) -> No
         f"import {tmp_path}/keys.jsonl",
         f"get {own}color",
         "lock windows -- sh -c 'exit 7'",
-        f"register {own}a 1 --check true -- sh -c 'exit 8'",
+        f"register {own}a 1 --check true -- sh -c '{await_registration}; exit 8'",
         f"lock windows --ttl 5s -- sh -c '{revoke}; exec sleep 600'",
         KVORUM_ENDPOINT=node.url,
     )

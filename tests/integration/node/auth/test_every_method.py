@@ -122,13 +122,22 @@ OF_ANY_USER = frozenset(
 )
 """Methods that reveal no keys, or only the user's own data."""
 ELSEWHERE = frozenset(
-    ("previous", "txn_result", "cluster_load", "verdicts", "find_changeset", "pin_changeset")
+    (
+        "previous",
+        "txn_result",
+        "cluster_load",
+        "verdicts",
+        "find_changeset",
+        "pin_changeset",
+        "connect_mirror",
+    )
 )
 """``previous`` is authorized before the write, and ``txn_result`` by ``submit``.
 
 ``cluster_load`` serves any user and hides keys, which ``rest/test_load.py`` checks. So does
 ``verdicts``, which ``client/test_change_settings.py`` checks. A revert checks the keys of
-the changeset that it finds and pins, as ``rest/test_reverts.py`` shows.
+the changeset that it finds and pins, as ``rest/test_reverts.py`` shows. ``connect_mirror``
+ignores a user who may not write the verdict, as ``cli/changes/test_mirror.py`` checks.
 """
 
 
