@@ -122,7 +122,7 @@ console-scale: setup programs $(SELECTED_PACKAGE) ## test the console with 100,0
 	@$(SELECTED_ENV) $(BIN)/pytest -s tests/integration/console/try_scale.py
 
 bench: COMPILE_LEVEL := 3
-bench: setup $(SELECTED_PACKAGE) ## benchmark kvorum against etcd, 100 minutes (TABLE=1: 60; QUICK=1: two; ONLY=interfaces: seven; ROWS, ROUNDS, SECONDS, TRIALS)
+bench: setup $(SELECTED_PACKAGE) ## benchmark kvorum against etcd, 100 minutes (TABLE=1: 60; QUICK=1: two; ONLY=interfaces: nine; ROWS, ROUNDS, SECONDS, TRIALS)
 	@$(SELECTED_ENV) $(BIN)/python -m bench run $(if $(QUICK),--quick) $(if $(TABLE),--table) $(if $(ROUNDS),--rounds $(ROUNDS)) \
 	  $(if $(SECONDS),--seconds $(SECONDS)) $(if $(TRIALS),--trials $(TRIALS)) $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(ROWS),--rows '$(value ROWS)')

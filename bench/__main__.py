@@ -4,7 +4,7 @@
     python -m bench run --table           those of the manual's first table (about an hour)
     python -m bench run --quick           the essential ones, in two minutes
     python -m bench run --only put get    some loads
-    python -m bench run --only interfaces the Python client, the CLI and REST (seven minutes)
+    python -m bench run --only interfaces the Python client, the CLI and REST (nine minutes)
     python -m bench run --rows 'CLI|lock' the rows whose title matches
     python -m bench run --resume FILE     with the same options: the steps that FILE lacks
     python -m bench report FILE           print a run's tables; --write updates the docs
