@@ -115,7 +115,7 @@ def _rest_keys() -> Iterator[Operation]:
     yield _get("listChanges", "/history/changes?prefix=keys/&limit=1000", SOME)
     yield _get("listChangesets", "/history/changesets?prefix=keys/&limit=1000", SOME)
     # The revisions of this cluster are not known here. ``bench.scale.retention`` reads full pages.
-    yield _get("listPastKeys (compacted)", "/history/keys?revision=1", errors=("410",))
+    yield _get("listPastKeys (compacted)", "/history/keys?revision=1", SOME, errors=("410",))
     yield _fixed("setRetention", Rest("PUT", "/retention?prefix=batch/", {"bytesMax": 16 << 20}))
     yield _get("listRetention", "/retention")
     yield _fixed("setQuota", Rest("PUT", "/quotas?prefix=batch/", {"bytesMax": 1 << 40}))
