@@ -53,7 +53,7 @@ class Coordination {
   readonly revoking = signal<string | null>(null);
   private wanted: Wanted = { prefix: "", cursors: [] };
   private isReading = false;
-  /** Whether a refresh was requested after the current read began, so that its response may be old. */
+  /** Whether a refresh was requested after the current read started, so that its response may be old. */
   private isOutdated = false;
 
   show(wanted: Wanted): void {

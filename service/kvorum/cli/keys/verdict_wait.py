@@ -91,7 +91,7 @@ class VerdictWait:
         started_s = executor.clock()
         limit_s = WAIT_S
         progress_s = math.inf if self._as_json else WAIT_S
-        running: dict[RecordName, Verdict] = {}  # Those that were connected, and have not answered.
+        running: dict[RecordName, Verdict] = {}  # connected once, and without a new verdict
         self.unanswered = []
         self.error = None
         while True:

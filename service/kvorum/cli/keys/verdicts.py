@@ -78,10 +78,10 @@ def check_verdicts(
     if not arguments.keep_rejected and any(map(write.is_rejected_by, verdicts)):
         text = "the change is stored, but an application rejects its settings"
         raise SettingsRejected(Exit.REJECTED, text)
-    _check_answered(wait, arguments, console, "the change is stored")
+    _require_verdicts(wait, arguments, console, "the change is stored")
 
 
-def _check_answered(
+def _require_verdicts(
     wait: VerdictWait, arguments: CommandArguments, console: Console, outcome: str
 ) -> None:
     """Fail if it is unknown whether the running applications accept their settings."""
@@ -134,7 +134,7 @@ def check_deployed(
     if rejections and not arguments.keep_rejected:
         text = "nothing has changed, and an application still rejects its settings"
         raise SettingsRejected(Exit.REJECTED, text)
-    _check_answered(wait, arguments, console, "nothing has changed")
+    _require_verdicts(wait, arguments, console, "nothing has changed")
 
 
 def _flush(console: Console) -> None:
