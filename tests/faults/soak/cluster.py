@@ -128,7 +128,7 @@ async def _count_without_views(node: NodeProcess) -> Counter[str]:
         if not counts[HISTORY_VIEWS]:
             return counts
         assert time.monotonic() < deadline_s, "views of the histories are never released"
-        await asyncio.sleep(0.2)
+        await asyncio.sleep(0.2)  # The next census can succeed only after the scrub has run.
 
 
 def _read_counts(census: Path, pid: int) -> Counter[str]:

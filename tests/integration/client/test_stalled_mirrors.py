@@ -29,7 +29,7 @@ class Settings:
     def __post_init__(self):
         while os.path.exists("hold"):
             open("held", "w").close()
-            time.sleep(0.02)
+            time.sleep(0.02)  # Poll until the test, in another process, deletes the file.
         if self.rate < 0:
             raise ValueError("negative")
 

@@ -90,7 +90,8 @@ async def test_a_repeated_request_renews_the_lease() -> None:
 async def test_the_grant_and_the_entry_share_a_log_entry() -> None:
     async with cluster_of(3, **DEFAULT_TIMING) as cluster:
         leader, _ = await taken_lock(cluster)
-        await asyncio.sleep(1)  # A new cluster's members first record themselves.
+        # In this virtual second, the members record themselves, which also adds log entries.
+        await asyncio.sleep(1)
         before = cluster[leader].service.staleness().applied_index
         assert (await ask(cluster, leader, ttl_s=10, wait_s=0)).position == 1
         assert cluster[leader].service.staleness().applied_index == before + 1
