@@ -1,5 +1,6 @@
 """A writer waits for a mirror that is blocked, also on another node, but not for a dead one."""
 
+import signal
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -117,3 +118,14 @@ def test_a_mirror_that_reads_again_is_awaited_and_a_killed_one_is_not(shop: Shop
         assert "It was taken back" in shop.kvorum("put", shop.key, "-1", code=1).err
     shop.await_connected(False)
     assert "It may have stopped" in shop.kvorum("put", shop.key, "2").err
+
+
+def test_a_blocked_mirror_whose_node_is_lost_does_not_count_as_stopped(
+    shop: Shop, three_nodes: ProcessCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(verdict_wait, "CONNECTED_WAIT_S", 3)
+    with shop.running("sync") as process:
+        process.send_signal(signal.SIGSTOP)
+        three_nodes.kill(three_nodes.nodes[0])
+        shop.await_connected(None)
+        assert "there is no verdict from shop v1" in shop.kvorum("put", shop.key, "-1", code=9).err

@@ -50,6 +50,8 @@ def _missing_verdict(verdict: Verdict, name: str) -> str:
         return f"{name} cannot check this change, and does not use it yet. See its log."
     if verdict.is_connected:
         return f"no verdict from {name} within {CONNECTED_WAIT_S} s, although it is connected."
+    if verdict.is_connected is None:
+        return f"no verdict from {name}. A member is not responding, so it may still be running."
     return f"no verdict from {name}. It may have stopped."
 
 

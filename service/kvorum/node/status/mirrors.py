@@ -39,7 +39,7 @@ class MirrorWatches:
 
 
 class ConnectedMirrors(NamedTuple):
-    """The digests that the members have reported, and whether all reachable members have."""
+    """The digests that the members have reported, and whether all members have."""
 
     digests: frozenset[int] = frozenset()
     is_complete: bool = True

@@ -369,16 +369,16 @@ class Reports:
             await asyncio.wait([self._round])
 
     async def connected_mirrors(self) -> ConnectedMirrors:
-        """Return the mirrors that watch this node, or a peer that it reaches."""
+        """Return the mirrors that watch any member.
+
+        A member that is down leaves the result incomplete, because its mirrors may be running.
+        """
         await self.refresh()
         latest = self.latest().items()
         fresh = {peer: report.mirrors for peer, (report, age_ms) in latest if age_ms <= FRESH_MS}
         digests = self.own.mirrors.digests().union(*fresh.values())
-        return ConnectedMirrors(digests, all(peer in fresh for peer in self._reporting_peers()))
-
-    def _reporting_peers(self) -> list[NodeId]:
         peers = self._raft.membership.peers_of(self._raft.node)
-        return [peer for peer in peers if self.is_connected(peer) and self._peers.release_of(peer)]
+        return ConnectedMirrors(digests, all(peer in fresh for peer in peers))
 
     def _ask(self) -> None:
         state = self._raft
@@ -388,7 +388,7 @@ class Reports:
         self._committed = max(state.leader_commit, state.log.commit, *known)
         self._started_s = self._clock.monotonic_s()
         self._late = self._awaited
-        asked = self._reporting_peers()
+        asked = [peer for peer in peers if self.is_connected(peer) and self._peers.release_of(peer)]
         self._awaited = set(asked)
         for peer in asked:
             self._send(peer)

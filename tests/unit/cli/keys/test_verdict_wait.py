@@ -86,7 +86,7 @@ def test_json_output_has_no_progress(node: Node) -> None:
         (UNCHECKED, 2, 0, "web mirror cannot check this change"),
         (replace(UNCHECKED, is_connected=True), 2, 9, "web mirror cannot check this change"),
         (CONNECTED, 90, 9, "within 90 s, although it is connected"),
-        (UNKNOWN, 90, 9, "no verdict from web mirror"),
+        (UNKNOWN, 90, 9, "no verdict from web mirror. A member is not responding"),
         (None, 10, 9, "verdicts cannot be read"),
     ],
 )

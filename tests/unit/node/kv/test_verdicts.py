@@ -130,4 +130,4 @@ async def test_a_mirror_is_connected_until_its_last_watch_ends(bench: ServiceBen
     for end in ends:
         assert await is_connected()
         end()
-    assert await is_connected() is False
+    assert await is_connected() is None, "the other members have not reported their mirrors"
