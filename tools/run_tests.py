@@ -9,7 +9,8 @@ mostly wait but have deadlines to meet, so they run at normal priority. Jobs tha
 beside them at a lower priority, which keeps all cores busy. The unit tier alone has no such
 deadlines, so all its jobs run at normal priority, where other programs cannot starve them.
 
-The summary lists when each job started, its wall and CPU time, and its slowest tests.
+The summary lists when each job started, its wall and CPU time, and its slowest tests. It ends with
+the failed tests, and with the stacks of any job whose interpreter has crashed.
 
 With pytest arguments, a single pytest process runs instead.
 """
@@ -85,6 +86,7 @@ NO_TESTS_COLLECTED = 5
 SLOWEST_SHOWN = 8
 DURATION = re.compile(r"[\d.]+s (setup|call|teardown) +tests/")
 COUNT = re.compile(r"(\d+) (passed|failed|error|skipped)")
+CRASH = "Fatal Python error: "
 FAILURE = re.compile(r"(FAILED|ERROR) tests/")
 SUMMARY = re.compile(r"=+ .*\b(passed|failed|errors?|skipped)\b.* in [\d.]+s.*=+$")
 
@@ -179,6 +181,7 @@ class Worker(threading.Thread):
         started_s = time.monotonic()
         known_failures = len(self.failures)
         slowest = []
+        stacks: list[str] = []
         with subprocess.Popen(
             command,
             cwd=ROOT,
@@ -192,13 +195,16 @@ class Worker(threading.Thread):
                 self._record(line.rstrip())
                 if DURATION.match(line):
                     slowest.append(line.rstrip())
+                if stacks or CRASH in line:
+                    stacks.append(line.rstrip())
             _, status, usage = os.wait4(process.pid, 0)
             code = process.returncode = os.waitstatus_to_exitcode(status)
         name, wall_s = " ".join(job.folders), time.monotonic() - started_s
         cpu_s = usage.ru_utime + usage.ru_stime
         self.timings.append(Timing(wall_s, cpu_s, started_s, name, slowest))
         if code not in (0, NO_TESTS_COLLECTED) and len(self.failures) == known_failures:
-            self.failures.append(f"ERROR {name}: pytest exited with code {code}")
+            error = f"ERROR {name}: pytest exited with code {code}"
+            self.failures.append("\n".join([*stacks, error]))
         self._record(f"{name}: exit code {code} after {wall_s:.0f} s ({cpu_s:.0f} s of CPU)")
 
     def _record(self, line: str) -> None:

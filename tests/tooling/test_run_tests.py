@@ -70,6 +70,20 @@ def test_the_last_line_counts_the_results(
     assert capsys.readouterr().out.splitlines()[-1] == summary
 
 
+@pytest.mark.system
+def test_the_summary_shows_where_a_job_has_crashed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
+) -> None:
+    (tmp_path / "tests").mkdir()
+    (tmp_path / "tests" / "test_a.py").write_text("import os\ndef test_crash(): os.abort()")
+    monkeypatch.setattr(run_tests, "ROOT", tmp_path)
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    assert run_jobs([Job(["tests"], [], niceness=0)], []) == 1
+    summary = capsys.readouterr().out.partition("job, and its slowest tests")[2]
+    assert "line 2 in test_crash" in summary
+    assert "ERROR tests: pytest exited with code -6" in summary
+
+
 def test_no_job_starts_after_an_interrupt(monkeypatch: pytest.MonkeyPatch) -> None:
     workers, started, interrupted = [], [], threading.Event()
 
