@@ -10,6 +10,7 @@ import httpx
 from tests.integration.tracing.trees import (
     CLIENT,
     CLIENTS_SPAN,
+    CLOCK_NS,
     OF_A_WRITE,
     SERVER,
     Tree,
@@ -90,8 +91,9 @@ def test_a_write_through_a_follower(
     assert (server.node, propose.node) == (name_of(follower), name_of(follower))
     assert propose.parent_id == server.span_id
     assert (append.parent_id, append.node) == (propose.span_id, name_of(leader))
-    # A majority commits, while the append lasts until the leader's own sync has finished.
-    assert tree.is_within(tree.child(append, "kvorum.commit"), propose)
+    # The follower can commit early, so the leader's spans can end after the response.
+    commit = tree.child(append, "kvorum.commit")
+    assert propose.start_ns - CLOCK_NS <= commit.start_ns <= propose.end_ns + CLOCK_NS
     names = {f"Node-{number}" for number in (1, 2, 3)} - {name_of(leader)}
     check_append(tree, append, sorted(names))
     answered = tree.one("kvorum.apply", name_of(follower))
