@@ -70,7 +70,7 @@ class ConsolePage:
     def text(self) -> str:
         """The visible text, with no-break spaces replaced by ordinary ones."""
         # Firefox returns None if the page reloads meanwhile.
-        output: str = self.browser.execute_script("return document.body.innerText") or ""
+        output: str = self.browser.execute_script("return document.body?.innerText") or ""
         return output.replace("\u00a0", " ").replace("\u202f", " ")
 
     def sees(self, *texts: str) -> None:
