@@ -42,9 +42,11 @@ def test_a_failure_precedes_its_election_by_a_timeout(page: ConsolePage, tmp_pat
         nodes[2].stop(signal.SIGKILL)
         page.wait("a new leader", lambda: re.search(r"kv-[01] is the leader in term", page.text))
         page.sees("kv-2 is not responding")
-        newest, *older = (event.text for event in page.all(".happened li"))
-        assert "became leader" in newest
-        assert any("kv-2 is not responding" in event for event in older)
+        # The newest comes first. On a busy machine, other members also miss a status request.
+        events = [event.text for event in page.all(".happened li")]
+        election = next(at for at, event in enumerate(events) if "became leader" in event)
+        assert "kv-2" not in events[election]
+        assert any("kv-2 is not responding" in event for event in events[election:])
 
         page.open("raft", tab="elections")
         page.sees("kv-2 stopped responding")
