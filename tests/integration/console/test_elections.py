@@ -45,7 +45,7 @@ def test_a_failure_precedes_its_election_by_a_timeout(page: ConsolePage, tmp_pat
         # The newest comes first. On a busy machine, other members also miss a status request.
         events = [event.text for event in page.all(".happened li")]
         election = next(at for at, event in enumerate(events) if "became leader" in event)
-        assert "kv-2" not in events[election]
+        assert not any("kv-2" in event for event in events[: election + 1])
         assert any("kv-2 is not responding" in event for event in events[election:])
 
         page.open("raft", tab="elections")
