@@ -41,7 +41,6 @@ class TakeBack:
     """
 
     base_revision: int
-    is_overtaken: bool = False  # A later deploy is known to have started.
     is_declined: bool = False
 
 
@@ -283,7 +282,7 @@ class Deploy:
             is_recorded = stored.start_take_back(
                 self._restored, self._deployed, self._last_revision
             )
-        attempt = TakeBack(stored.mod_revision, is_overtaken=is_recorded is False)
+        attempt = TakeBack(stored.mod_revision)
         yield attempt
         try:
             is_set = stored.set(self._deployed if attempt.is_declined else self._restored)

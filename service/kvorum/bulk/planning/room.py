@@ -2,8 +2,7 @@
 
 A node rejects a transaction that would exceed a quota. A change must therefore fit after each of
 its transactions, and not only at its end. Only the nodes know all quotas and shares of the reserve,
-so they decide; this module sends them the keys and the sizes of the values. A node of 0.16.0
-cannot decide, so :mod:`.room_estimate` takes its place.
+so they decide; this module sends them the keys and the sizes of the values.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -12,10 +11,9 @@ from itertools import batched
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.formats.spool import Spooled
 from kvorum.bulk.key_changes import KeyChange, Value
-from kvorum.bulk.planning.room_estimate import estimate, estimate_prefixes
 from kvorum.client.errors import Full, Refused, UnexpectedAnswer
 from kvorum.client.model import JSON_TYPE, KeyValue
-from kvorum.client.tool_client import ToolClient, is_unknown_route
+from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import quota_calls
 from kvorum.schemas.quotas import CHECKED_WRITES_MAX, PlannedWrite
 from kvorum.schemas.space import charge
@@ -34,17 +32,13 @@ def shortage(client: ToolClient, transactions: Iterable[Sequence[KeyChange]]) ->
     They must not rely on the reserve of a store that is not full yet, because that would stop its
     largest folder until a tenth of the quota is free.
     """
-    transactions = list(transactions)
-    problem = _ask_node(client, transactions, may_fill=False)
-    if problem is None:
-        return estimate(client, [list(_growths(changes)) for changes in transactions])
-    return problem
+    return _ask_node(client, transactions, may_fill=False)
 
 
 def _ask_node(
     client: ToolClient, transactions: Iterable[Sequence[KeyChange]], *, may_fill: bool
-) -> str | None:
-    """Return the limit that the node reports, or None if it lacks the route.
+) -> str:
+    """Return the limit that the node reports.
 
     The result is "" if there is room, or if the check is rejected. The node then still enforces the
     quotas on each write.
@@ -53,8 +47,8 @@ def _ask_node(
     for page in _pages(transactions):
         try:
             checked = client.executor.run(quota_calls.check_room(page, cursor, may_fill=may_fill))
-        except _CANNOT_CHECK as error:
-            return None if is_unknown_route(error) else ""
+        except _CANNOT_CHECK:
+            return ""
         if checked.problem:
             return checked.problem
         cursor = checked.cursor
@@ -81,10 +75,10 @@ def _planned(change: KeyChange) -> PlannedWrite:
     return PlannedWrite(change.key, _value_bytes(change.new), _content_type(change.new))
 
 
-def import_shortage(client: ToolClient, changes: Iterable[KeyChange], batch: int) -> str | None:
+def import_shortage(client: ToolClient, changes: Iterable[KeyChange], batch: int) -> str:
     """Ask about a plain import, which writes ``batch`` keys at a time and may use the reserve.
 
-    Return the limit that would reject it, "" for none, or None if the node lacks the route.
+    Return the limit that would reject it, or "" for none.
     """
     return _ask_node(client, batched(changes, batch, strict=False), may_fill=True)
 
@@ -100,25 +94,18 @@ def check_quotas(client: ToolClient, entries: Callable[[], Iterable[Entry]], bat
     def limited() -> Iterator[Entry]:
         return (entry for entry in entries() if entry.is_delete or entry.key.startswith(prefixes))
 
-    if not prefixes or import_shortage(client, map(_change, limited()), batch) == "":
+    if not prefixes or not import_shortage(client, map(_change, limited()), batch):
         return
     preview = Preview()  # A key that is repeated in another request has counted twice.
     for entry in limited():
         preview.add(entry)
     preview.compare(client, lambda _done: None, lambda changes: changes)
-    problem = import_shortage(client, preview.in_file_order(), batch)
-    if problem is None:
-        problem = estimate_prefixes(quotas, [_growths(preview)])
-    if problem:
+    if problem := import_shortage(client, preview.in_file_order(), batch):
         raise Full(f"{problem}. Nothing was changed")
 
 
 def _change(entry: Entry) -> KeyChange:
     return KeyChange(entry.key, None, None if entry.is_delete else entry)
-
-
-def _growths(changes: Iterable[KeyChange]) -> Iterator[tuple[str, int]]:
-    return ((change.key, growth_bytes(change)) for change in changes)
 
 
 def growth_bytes(change: KeyChange) -> int:

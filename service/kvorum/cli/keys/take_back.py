@@ -98,9 +98,7 @@ class TakeBackCommand:
         with graceful_termination(), self._taking_back() as deploy:
             if deploy is None:
                 return take_back(self._client, change)
-            change = change._replace(
-                base_revision=deploy.base_revision, is_overtaken=deploy.is_overtaken
-            )
+            change = change._replace(base_revision=deploy.base_revision)
             result = take_back(self._client, change)
             deploy.is_declined = result.stays
             return result
