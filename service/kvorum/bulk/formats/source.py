@@ -374,7 +374,10 @@ def _has_lines(text: str) -> bool:
 
 
 def _distinct(entries: Iterable[Entry]) -> Iterator[Entry]:
-    """Reject a key that is repeated in an array, or that --flatten makes of two names."""
+    """Yield the entries, and raise ``Unreadable`` if two of them have the same key.
+
+    An array of entries can repeat a key. With --flatten, ``{"a": {"b": 1}, "a/b": 2}`` does too.
+    """
     keys: set[str] = set()
     for entry in entries:
         if entry.key in keys:
