@@ -188,6 +188,7 @@ class RevertArguments(ValuesArguments):
     dry_run = _DRY_RUN
     yes = _YES
     message = MESSAGE
+    keep_rejected = KEEP_REJECTED
 
 
 @COMMANDS.add(
@@ -208,6 +209,7 @@ class RollbackArguments(ValuesArguments, PointArguments):
     batched = flag("--batched", "use several transactions if the changes do not fit one")
     yes = _YES
     message = MESSAGE
+    keep_rejected = KEEP_REJECTED
     _values = Inherited(ValuesArguments)
     source = _SOURCE
 
