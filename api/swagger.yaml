@@ -1,6 +1,6 @@
 info:
   title: kvorum
-  version: 0.17.0
+  version: 0.18.0-dev
   description: A key-value store replicated with Raft. Every node accepts every request, and reads are
     linearizable by default.
   license:

@@ -9,7 +9,7 @@ import re
 from pathlib import Path
 from typing import Final
 
-VERSION: Final = "0.17.0"
+VERSION: Final = "0.18.0-dev"
 """``X.Y.Z`` or ``X.Y.Z-dev``, which pip, Helm and image registries all accept."""
 
 _SOURCE: Final = Path(__file__).resolve().parents[1]

@@ -54,7 +54,7 @@ from typing import Final
 FIRST_LEVEL: Final = 3
 NEWEST_LEVEL: Final = 13
 """The highest level that this release supports."""
-COMMON_LEVEL: Final = 12
+COMMON_LEVEL: Final = 13
 """The highest level of the previous minor release, which is the oldest that can be a peer."""
 
 OUTCOMES_BYTES_LEVEL: Final = 4

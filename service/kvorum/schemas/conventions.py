@@ -24,9 +24,9 @@ SUBJECT_CHARACTERS_MAX: Final = 255
 DEPLOY_BASES: Final = "_deploy_bases/"
 """The key ``_deploy_bases/PREFIX`` has the last deploy to PREFIX, and that prefix's permissions."""
 
-OLDEST_PEER: Final = "0.16.0"
+OLDEST_PEER: Final = "0.17.0"
 """Peers must run this release or a later one. The data of all releases opens."""
-_OLDER: Final = re.compile(r"0\.(\d|1[0-5])\.|0\.16\.0-dev")
+_OLDER: Final = re.compile(r"0\.(\d|1[0-6])\.|0\.17\.0-dev")
 
 
 def applied_role(file: str, user: str) -> str:

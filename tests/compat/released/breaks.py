@@ -25,23 +25,7 @@ class Break(NamedTuple):
     rejects: Callable[[str, str, str, str], bool] = lambda *_cell: False
 
 
-BREAKS: tuple[Break, ...] = (
-    Break("Prefixes whose locks and `once()` names take more than their quota"),
-    Break("Scripts that run `import --replace` or `--merge`"),
-    Break("Programs that pass a strict pydantic type to `value` or `update`"),
-    Break("Scripts that run `kvorum txn`"),
-    Break("Scripts that write settings"),
-    Break("Imports of INI files with an ambiguous line"),
-)
+BREAKS: tuple[Break, ...] = ()
 
-_NOW_STRUCTS = ("Comparison", "Delete", "Get", "Operation", "Put", "Subject", "Subjects", "Write")
-"""The parts of a transaction. The manual never calls them dataclasses, and ``==`` is unchanged."""
-
-UNNOTICEABLE: tuple[str, ...] = tuple(
-    f"{module}.{name}{difference}"
-    for module in ("kvorum.client", "kvorum.client.txn")
-    for name in _NOW_STRUCTS
-    for difference in (" is no dataclass", ".__eq__(")
-    if (name, difference) != ("Subject", ".__eq__(")  # It defines its own.
-)
+UNNOTICEABLE: tuple[str, ...] = ()
 """The beginnings of differences in the surface that no program of the manual can notice."""

@@ -7,13 +7,13 @@ from compileall import compile_dir
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.format_level import FAIR_SHARING_LEVEL
 
 HERE = Path(__file__).parent
-LAST_RELEASE = HERE / "0.16.0"
-LAST_COMMIT = "b9bbf4cc"
+LAST_RELEASE = HERE / "0.17.0"
+LAST_COMMIT = "a802b1fb"
 """The commit of the last release, which also names the directory in each of its archives."""
-LAST_LEVEL = TEAMS_LEVEL
+LAST_LEVEL = FAIR_SHARING_LEVEL
 
 
 class Released(NamedTuple):

@@ -49,6 +49,7 @@ MEMBERS = {
     "level-12": 1,
     "0.16.0": 1,
     "level-13": 1,
+    "0.17.0": 1,
 }
 """The number of data directories in each data set."""
 

@@ -8,7 +8,7 @@ import pytest
 OLDER = (
     *("0.7.0", "after-0.7.0", "0.8.0", "0.9.0"),
     *("level-10", "0.11.0", "0.12.0", "0.13.0"),
-    *("level-11", "level-12"),
+    *("level-11", "level-12", "level-13"),
 )
 """Records with the formats of a later one. Only ``make test-long`` runs their slow tests."""
 

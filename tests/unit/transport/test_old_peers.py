@@ -1,4 +1,4 @@
-"""A peer of a release before 0.16.0 is rejected, and its statements change nothing."""
+"""A peer of a release before 0.17.0 is rejected, and its statements change nothing."""
 
 import pytest
 from msgspec.structs import replace
@@ -17,7 +17,7 @@ from tests.support.transport.parties import (
     rejected,
 )
 
-UPGRADE_PATH = "Node-2 (localhost:8002) must run release 0.16.0 or later to work with Node-1"
+UPGRADE_PATH = "Node-2 (localhost:8002) must run release 0.17.0 or later to work with Node-1"
 OLD = {"level_max": 9, "last_entry": None}
 AHEAD = (MemberProgress("uid-1", 7, Position(3, 50)),)
 
@@ -28,7 +28,7 @@ def changes_of(party: Party) -> list[object]:
     return [*filter(None, (*changes, node.asked_to_join, node.is_excluded))]
 
 
-@pytest.mark.parametrize("release", ["0.7.0", "0.11.0", "0.15.2", "0.16.0-dev"])
+@pytest.mark.parametrize("release", ["0.7.0", "0.11.0", "0.16.2", "0.17.0-dev"])
 def test_an_old_release_is_recognized_by_its_reply_until_it_is_upgraded(release):
     one, old = member_one(), Party(TWO, release=release)
     hello = old.hello(ONE, incarnation=7)
@@ -43,7 +43,7 @@ def test_an_old_release_is_recognized_by_its_reply_until_it_is_upgraded(release)
     assert one.check(replace(hello, incarnation=8)) is None
 
 
-@pytest.mark.parametrize("release", ["0.16.0", "0.16.1", "0.17.0-dev", "0.100.0", "1.0.0"])
+@pytest.mark.parametrize("release", ["0.17.0", "0.17.1", "0.18.0-dev", "0.100.0", "1.0.0"])
 def test_a_supported_release_is_accepted(release):
     reply = Party(TWO, release=release).handshake.reply(None)
     assert Party(ONE).handshake.check_reply(TWO, reply) is None

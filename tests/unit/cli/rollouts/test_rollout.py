@@ -419,7 +419,7 @@ def test_the_hook_rejects_an_upgrade_that_skips_a_release(*, force: bool) -> Non
     run.cluster.too_old = ["kv-1"]
     plan = partial(next_before, may_move_lead=True, force=force, is_hook=True)
     failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
-    assert "kv-1 must run release 0.16.0 or later" in str(failure)
+    assert "kv-1 must run release 0.17.0 or later" in str(failure)
     assert not run.cluster.asked
 
 
@@ -489,7 +489,7 @@ def test_problems_come_from_the_status_of_each_member(monkeypatch: pytest.Monkey
     well.update(refusal=None, isDiskStalled=False, unreachable=[stalled["id"]])
     refuses.update(refusal="its state differs", isDiskStalled=False)
     stalled.update(refusal=None, isDiskStalled=True)
-    well["release"], refuses["release"], stalled["release"] = "0.15.0", "0.16.0", "0.17.0"
+    well["release"], refuses["release"], stalled["release"] = "0.16.0", "0.17.0", "0.18.0"
 
     def handler(request: httpx.Request) -> httpx.Response:
         assert request.url.path == "/cluster/status"
