@@ -30,6 +30,10 @@ class InvalidSettings(Exception):
         self.problems = problems
 
 
+class CannotCheck(Exception):
+    """It is unknown whether the keys are valid. The message says why, and contains no value."""
+
+
 class ExactFloat(float):
     """A number that prints as it was written, such as ``12.50``."""
 
