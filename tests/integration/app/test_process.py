@@ -49,6 +49,13 @@ def test_a_signal_stops_a_node_despite_an_idle_client(
     assert "Traceback" not in node.log
 
 
+def test_a_segmentation_fault_logs_the_stacks(node: NodeProcess) -> None:
+    node.start()
+    resource.prlimit(node.process.pid, resource.RLIMIT_CORE, (0, 0))
+    assert node.stop(signal.SIGSEGV) == -signal.SIGSEGV
+    assert "in run_serve" in node.log.partition("Fatal Python error: Segmentation fault")[2]
+
+
 def test_sighup_does_not_stop_a_node(node: NodeProcess) -> None:
     """A logrotate rule may send SIGHUP at any time, including during start-up."""
     node.command = SERVE

@@ -3,6 +3,7 @@
 The server is imported only after its signal handler and gRPC's environment are set up.
 """
 
+import faulthandler
 import gc
 import os
 import sys
@@ -33,6 +34,7 @@ It removes itself from PYTHONPATH when it is loaded, but stays in ``sys.path``.
 
 def run_serve(arguments: ServeArguments, console: Console) -> int:
     install_early_sighup_handler()
+    faulthandler.enable()  # Otherwise a crash in an extension module would leave no trace.
     for name, value in GRPC_ENVIRONMENT.items():
         os.environ.setdefault(name, value)
     gc.disable()  # imported objects live forever, and scanning them slows start-up by a fifth
