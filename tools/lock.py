@@ -35,7 +35,7 @@ LOCKS = {
         "What a node needs",
         ("pyproject.toml", "--extra=s3", "--extra=age", "--constraint=requirements.lock"),
     ),
-    "requirements-release.lock": ("The release tools", ("--group=release",)),
+    "requirements-release.lock": ("The release tools", ("--upgrade", "--group=release")),
 }
 
 

@@ -8,12 +8,11 @@ from math import ceil
 from typing import cast
 
 from prometheus_client import CollectorRegistry
-from uvicorn.protocols.websockets.wsproto_impl import WSProtocol
-from wsproto.events import Ping
 
 from kvorum.app.connected_node import Node
 from kvorum.app.options import listener_rules
 from kvorum.app.web import MakeGate, WebServer
+from kvorum.app.websocket import WebSocketProtocol
 from kvorum.etcd.api import METHODS, STREAMS
 from kvorum.etcd.gateway import BODY_BYTES_MAX, EtcdHttp
 from kvorum.etcd.leader import WaitLimits
@@ -48,18 +47,6 @@ _KEEP_ALIVE = METHODS["LeaseKeepAlive"].path
 def ttl_s_min(election_timeout_ms: int) -> int:
     """Return the minimum lease TTL. As in etcd, it is 1.5 election timeouts and at least 2 s."""
     return max(2, ceil(1.5 * election_timeout_ms / 1000))
-
-
-class _WebSocketProtocol(WSProtocol):
-    """uvicorn's WebSocket protocol, for clients that may not read."""
-
-    def handle_ping(self, event: Ping) -> None:
-        if self.writable.is_set():  # Pongs would otherwise fill the write buffer.
-            super().handle_ping(event)
-
-    def shutdown(self) -> None:
-        if not self.transport.is_closing():  # A second close frame is an error.
-            super().shutdown()
 
 
 class EtcdServer:
@@ -125,7 +112,7 @@ class EtcdServer:
             cast("ASGIApp", http),
             connections_max=connections_max,
             is_draining=self._is_draining,
-            websocket=_WebSocketProtocol,
+            websocket=WebSocketProtocol,
             websocket_bytes_max=body_bytes_max,
             port="etcd",
         )

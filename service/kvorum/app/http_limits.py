@@ -10,7 +10,6 @@ from http import HTTPStatus
 from typing import Final, Protocol, cast
 
 from httptools import HttpParserInvalidMethodError, HttpParserInvalidURLError
-from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol
 
 from kvorum.net.asgi import (
     CLOSE,
@@ -145,19 +144,11 @@ def error_response(status: HTTPStatus, why: str) -> bytes:
     ) % (status.value, status.phrase.encode("ascii"), len(body), body)
 
 
-class DetailedErrorProtocol(HttpToolsProtocol):
-    """uvicorn's HTTP protocol, with specific messages instead of one generic parse error."""
-
-    def send_400_response(self, msg: str) -> None:
-        """Respond to a parse error. uvicorn calls this while it handles the parser's exception."""
-        error = sys.exception()
-        if error is not None and error.__context__ is not None:
-            error = error.__context__  # it came from one of our callbacks
-        self.transport.write(_parse_error_response(error, len(getattr(self, "url", b"")), msg))
-        self.transport.close()
-
-
-def _parse_error_response(error: BaseException | None, url_bytes: int, otherwise: str) -> bytes:
+def parse_error_response(url_bytes: int, otherwise: str) -> bytes:
+    """Build a response that explains the parser's exception, which the caller is handling."""
+    error = sys.exception()
+    if error is not None and error.__context__ is not None:
+        error = error.__context__  # it came from one of our callbacks
     if isinstance(error, HttpParserInvalidMethodError):
         return error_response(
             HTTPStatus.NOT_IMPLEMENTED,

@@ -12,13 +12,13 @@ from typing import Any, ClassVar, cast
 
 from msgspec.structs import replace
 from uvicorn.protocols.http.flow_control import FlowControl
-from uvicorn.protocols.http.httptools_impl import RequestResponseCycle
+from uvicorn.protocols.http.httptools_impl import HttpToolsProtocol, RequestResponseCycle
 
 from kvorum.app.http_limits import (
     ConnectionLimiter,
-    DetailedErrorProtocol,
     UpgradeOffers,
     error_response,
+    parse_error_response,
 )
 from kvorum.app.security import without_certificate
 from kvorum.net.asgi import UNREAD, ASGIApp, ConnectionRequests, UnreadResponses
@@ -94,12 +94,13 @@ class PipelineFlow(FlowControl):
 
 
 @mypyc_attr(allow_interpreted_subclasses=True)
-class HttpProtocol(DetailedErrorProtocol):
+class HttpProtocol(HttpToolsProtocol):
     """uvicorn's protocol, with the fast path and these additions.
 
     - A request that is incomplete after ``REQUEST_TIMEOUT_S`` gets 408 (RFC 9110 §15.5.9). One
       that arrives in a single piece needs no timer.
-    - Oversized headers get 431 (RFC 6585). The parser would buffer them without limit.
+    - An invalid request gets an error that names the problem, and oversized headers get 431
+      (RFC 6585).
     - ``Upgrade`` is ignored (RFC 9110 §7.8). The parser would skip the body. The exception is a
       WebSocket, if the server has a protocol for it.
     - The kernel drops a client that acknowledges nothing for ``UNREAD_S`` (TCP_USER_TIMEOUT, where
@@ -194,10 +195,10 @@ class HttpProtocol(DetailedErrorProtocol):
             self.scope["extensions"] = cast("Any", {EXTRA: certificate})
 
     def on_headers_complete(self) -> None:
-        self._in_head = False
         if self.parser.should_upgrade() and any(name in _WITH_BODY for name, _ in self.headers):
             raise ValueError("an Upgrade header arrived too late to be ignored")
         super().on_headers_complete()
+        self._in_head = False
         if self.parser.should_upgrade() and self._should_upgrade():
             return
         if not self.pipeline:
@@ -352,11 +353,13 @@ class HttpProtocol(DetailedErrorProtocol):
     def _parse_piece(self, data: bytes) -> None:
         data = self._offers.without(data, in_head=self._in_head, is_new=not self._in_message)
         self._head_started = False
+        if self._in_head:
+            self.incomplete_size = 0  # uvicorn's lower limit then applies only to trailers.
         super().data_received(data)
         if self._in_head:  # Its first piece may also contain earlier requests.
             self._head_bytes = 0 if self._head_started else self._head_bytes + len(data)
             if self._head_bytes > HEAD_BYTES_MAX:
-                self._end(_HEAD_TOO_LARGE)
+                self._reject(_HEAD_TOO_LARGE)
         if self._in_message and self._deadline is None and not self.transport.is_closing():
             self._deadline = self.loop.call_later(self.REQUEST_TIMEOUT_S, self._on_deadline)
 
@@ -370,8 +373,23 @@ class HttpProtocol(DetailedErrorProtocol):
             # take a 408 for the response to one of them.
             self._deadline = self.loop.call_later(self.REQUEST_TIMEOUT_S, self._on_deadline)
             return
-        responded = not self._in_head and self.cycle.response_started
-        self._end(b"" if responded else _TIMED_OUT)
+        self._reject(_TIMED_OUT)
+
+    def send_400_response(self, msg: str) -> None:
+        """Respond to a parse error. uvicorn calls this while it handles the parser's exception."""
+        self._reject(parse_error_response(len(getattr(self, "url", b"")), msg))
+
+    def _reject(self, error: bytes) -> None:
+        """Close the connection because of the request that is arriving.
+
+        The error is omitted if that request already has a response, or if an earlier one lacks its
+        response. The client would take it for the result of that one, which may have been applied.
+        """
+        if self._in_message and not self._in_head:
+            is_next = not self.pipeline and not self.cycle.response_started
+        else:
+            is_next = not self._is_responding()
+        self._end(error if is_next else b"")
 
     def _end(self, response: bytes) -> None:
         self._cancel_deadline()

@@ -12,7 +12,7 @@ UNUSED = {
     *("click", "cryptography", "httpx", "jwt", "minio", "multiprocessing", "opentelemetry"),
     *("pyrage", "rich", "yaml", "kvorum.bulk", "kvorum.client.sync", "kvorum.migration"),
 }
-FOR_ETCD = {"kvorum.etcd", "wsproto"}
+FOR_ETCD = {"kvorum.etcd", "websockets"}
 PAGES = (
     *("/", "/metrics", "/readyz", "/cluster/status", "/cluster/log", "/keys", "/leases"),
     *("/snapshot", "/console/", "/swagger/index.html", "/swagger/openapi.json"),

@@ -100,6 +100,34 @@ async def test_a_request_behind_others_is_not_blamed_for_being_late(
     protocol.connection_lost(None)
 
 
+@pytest.mark.parametrize(
+    "invalid",
+    [
+        b"BREW / HTTP/1.1\r\n\r\n",
+        b"GET / HTTP/1.1\r\n\r\n",
+        b"GET / HTTP/1.1\r\nA: " + b"a" * 2 * HEAD_BYTES_MAX,
+        b"PUT /key/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\nxyz\r\n",
+    ],
+    ids=["method", "no host", "large head", "chunk"],
+)
+@pytest.mark.parametrize("has_fast_path", [False, True])
+@in_virtual_time
+async def test_a_write_does_not_get_the_error_of_the_request_behind_it(
+    invalid: bytes, has_fast_path: bool
+) -> None:
+    """The client would conclude that its write was not applied."""
+    service = FakeService()
+    direct = fast_path(service) if has_fast_path else None
+    protocol, transport = connected(framework_app(service), direct)
+    service.held = []
+    protocol.data_received(put(b"1"))
+    await soon(lambda: bool(service.held))
+    protocol.data_received(invalid)
+    await soon(transport.is_closing)
+    assert not transport.written
+    protocol.connection_lost(None)
+
+
 @in_virtual_time
 async def test_a_connection_that_was_refused_has_no_deadline_to_miss() -> None:
     failures: list[dict[str, Any]] = []

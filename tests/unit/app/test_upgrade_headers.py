@@ -68,12 +68,12 @@ async def test_two_pipelined_requests_work_wherever_the_data_is_split() -> None:
 
 
 @in_virtual_time
-async def test_a_pipelined_upgrade_offer_with_a_body_is_rejected() -> None:
+async def test_a_pipelined_upgrade_offer_with_a_body_closes_the_connection() -> None:
     service = FakeService()
     protocol, transport = client_of(service)
     protocol.data_received(GET + write(OFFERS[0]))
     await wait_for_two_responses(transport)
-    assert b"HTTP/1.1 400 " in transport.written
+    assert transport.is_closing()
     assert service.machine.get(b"colour") is None
 
 
