@@ -1,20 +1,24 @@
 """Validating keys with a JSON Schema: conversions, wording, and the files that are refused."""
 
 import json
+import math
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from kvorum.bulk.settings_types.documents import Document, InvalidSettings, json_text
-from kvorum.bulk.settings_types.json_schema import Schema
-from kvorum.bulk.settings_types.schema_files import SCHEMA_BYTES_MAX
+from kvorum.bulk.settings_types.json_schema import SCHEMA_BYTES_MAX, Schema
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption
 
 INTEGER = {"type": "integer"}
 TEXT = {"type": "string"}
+NULL = {"type": "null"}
+DRAFT_4 = "http://json-schema.org/draft-04/schema#"
+DRAFT_7 = "http://json-schema.org/draft-07/schema#"
+CACHE = {"type": "object", "properties": {"size": INTEGER}, "additionalProperties": False}
 
 
 def document_of(values: dict[str, str]) -> Document:
@@ -56,6 +60,9 @@ def tagged(tag: str, **properties: Any) -> dict[str, Any]:
             '{"kind":"b","port":"80","n":5}',
         ),
         ({}, "0.12345678901234567890123", "0.12345678901234567890123"),
+        ({"enum": [True, 2]}, "1", "true"),
+        ({"type": "number", "multipleOf": 0.01}, '"19.99"', "19.99"),
+        ({**TEXT, "pattern": "^\\p{L}+$"}, "true", '"true"'),
     ],
 )
 def test_scalars_are_converted_as_the_schema_asks(
@@ -86,6 +93,28 @@ def test_scalars_are_converted_as_the_schema_asks(
             '{"hunter2":[]}',
             'x has a member that does not match the schema\'s rule type: "integer"',
         ),
+        ({"format": "email"}, '"ops@"', 'x does not match the schema\'s rule format: "email"'),
+        (False, '"hunter2"', "x does not match the schema, which forbids it"),
+        (
+            {"maximum": 0.1},
+            "0.10000000000000000001",
+            "x does not match the schema's rule maximum: 0.1",
+        ),
+        (
+            {"anyOf": [False, INTEGER, NULL]},
+            '"hunter2"',
+            'x does not match the schema\'s rule type: ["integer", "null"]',
+        ),
+        (
+            {"propertyNames": False},
+            '{"hunter2":1}',
+            "x does not match the schema's rule propertyNames",
+        ),
+        (
+            {"anyOf": [CACHE, NULL]},
+            '{"hunter2":1}',
+            "x does not match the schema's rule additionalProperties",
+        ),
         ({}, '"\\ud800"', "x is not UTF-8 text"),
         ({}, "[" * 101 + "]" * 101, "x is nested more than 100 levels deep"),
     ],
@@ -106,13 +135,41 @@ def test_missing_and_unknown_keys_are_named(tmp_path: Path) -> None:
     ]
 
 
-def test_a_pattern_behind_a_reference_is_exact_too(tmp_path: Path) -> None:
-    contents = {
-        "$schema": "http://json-schema.org/draft-07/schema#",
-        "additionalProperties": {"$ref": "#/components/word"},
-        "components": {"word": {"pattern": "^a$"}},
-    }
-    assert problems_of(tmp_path, contents, {"x": '"a\\n"'})
+@pytest.mark.parametrize(
+    "rule",
+    [
+        {"anyOf": [CACHE, NULL]},
+        {"oneOf": [{"const": None}, {"anyOf": [TEXT, False]}, {"anyOf": [CACHE, INTEGER]}]},
+        {"anyOf": [CACHE | {"required": ["host"]}, CACHE | {"required": ["socket"]}]},
+        {"oneOf": [tagged("a", size={"const": 1}), CACHE]},
+    ],
+)
+def test_a_typo_within_alternatives_is_named(tmp_path: Path, rule: Any) -> None:
+    values = {"cache/size": '"5"', "cache/szie": "5"}
+    assert problems_of(tmp_path, {"properties": {"cache": rule}}, values) == [
+        Remark("app/cache/szie", "cache/szie does not match the schema's rule additionalProperties")
+    ]
+
+
+@pytest.mark.parametrize("draft", [DRAFT_4, DRAFT_7, "https://json-schema.org/schema#"])
+def test_every_draft_checks_the_same_formats_and_no_content(tmp_path: Path, draft: str) -> None:
+    checked = ["date", "date-time", "email", "hostname", "ipv4", "ipv6", "regex", "uri", "uuid"]
+    rules = {name: {"format": name} for name in [*checked, "duration", "time"]}
+    rules["content"] = {"contentEncoding": "base64", "contentMediaType": "application/json"}
+    contents = {"$schema": draft, "properties": rules}
+    problems = problems_of(tmp_path, contents, dict.fromkeys(rules, '"("'))
+    assert sorted(each.key.removeprefix("app/") for each in problems) == checked
+
+
+def test_a_reference_never_reads_a_file(tmp_path: Path) -> None:
+    (other := tmp_path / "other.json").write_text("{}")
+    with pytest.raises(InvalidOption, match="never loaded"):
+        schema_of(tmp_path, {"$ref": other.as_uri()})
+
+
+def test_a_schema_can_have_an_infinite_default(tmp_path: Path) -> None:
+    rule = {"type": "number", "default": math.inf, "maximum": math.inf}
+    schema_of(tmp_path, {"properties": {"x": rule}}).validate(document_of({"x": "1e300"}))
 
 
 @pytest.mark.parametrize(
@@ -122,11 +179,16 @@ def test_a_pattern_behind_a_reference_is_exact_too(tmp_path: Path) -> None:
         ({"$defs": {"a": {"$ref": "other.json"}}}, "never loaded"),
         ({"$ref": "#/$defs/missing"}, "leads to nothing"),
         ({"$schema": "https://kvorum.invalid/meta"}, "must be the URL of draft"),
-        ({"type": "integr"}, "at $.type"),
+        ({"type": "integr"}, "at #/type"),
+        ({"$schema": "http://json-schema.org/draft-03/schema#"}, "must be the URL of draft"),
+        ({"properties": {"x": {"pattern": "^a\\Z"}}}, "in the syntax of JavaScript"),
+        ({"$schema": DRAFT_7, "dependencies": {"a": ["b"], "c": {"$ref": "c"}}}, "never loaded"),
+        ({"$schema": DRAFT_7, "$ref": "#/$defs/a", "$defs": {"a": {"type": "int"}}}, "#/$defs/a"),
+        ({"$ref": "#/own/a~1b", "own": {"a/b": {"multipleOf": 0}}}, "at #/own/a~1b/multipleOf"),
         ([], "not an object"),
         ({"title": "x" * SCHEMA_BYTES_MAX}, "larger than the limit of 1.0 MiB"),
     ],
-    ids=range(7),
+    ids=range(12),
 )
 def test_an_unusable_schema_is_refused_at_the_start(
     tmp_path: Path, contents: Any, reason: str

@@ -152,9 +152,10 @@ def test_registrations_that_a_schema_names_need_no_search(tmp_path: Path) -> Non
 
 
 def test_a_runaway_pattern_is_interrupted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = Bench(schema_of(tmp_path, mode={"pattern": r"^(?=a)(a+)+\1$"}))
+    assert outcome(bench.validate("aa")) == "accepted"
     monkeypatch.setattr(validation, "VALIDATION_CPU_S", 0.1)
-    bench = Bench(schema_of(tmp_path, mode={"pattern": "^(a+)+$"}))
-    assert outcome(bench.validate("a")) == "accepted"
+    monkeypatch.setattr("kvorum.bulk.settings_types.schema_process.VALIDATION_CPU_S", 0.1)
     [problem] = bench.validate("a" * 80 + "!").problems
     assert problem.text == "validation takes more than 0.1 s"
 

@@ -3,12 +3,19 @@
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 
-from kvorum.bulk.settings_types.documents import Document, InvalidSettings, is_registration
+from kvorum.bulk.settings_types.documents import (
+    CannotCheck,
+    Document,
+    InvalidSettings,
+    is_registration,
+)
 from kvorum.bulk.settings_types.json_schema import Schema
 from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.fields import summary
 from kvorum.schemas.verdicts import Remark
-from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong, cpu_limit
+from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong
+from kvorum.util.reporting import ToolError
+from kvorum.util.text import printable
 
 
 class SchemaResult(NamedTuple):
@@ -35,10 +42,12 @@ def check_schema(schema: Schema, prefix: str, items: Iterable[KeyValue]) -> Sche
 
 def _problems(schema: Schema, prefix: str, items: Mapping[str, KeyValue]) -> list[Remark]:
     try:
-        with cpu_limit(VALIDATION_CPU_S):
-            schema.validate(Document(prefix, items.values()))
+        schema.validate(Document(prefix, items.values()))
     except InvalidSettings as invalid:
         return invalid.problems
     except TookTooLong:
         return [Remark(prefix, f"the schema takes more than {VALIDATION_CPU_S:g} s of CPU time")]
+    except CannotCheck as reason:
+        detail = f"cannot check the settings below {prefix}: {reason}"
+        raise ToolError(printable(detail), hint="Nothing was written.") from None
     return []

@@ -14,7 +14,7 @@ from kvorum.client.typed_settings.fields import Checked, Fields, RangeReader, su
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import printable
-lazy from kvorum.bulk.settings_types.json_schema import Schema  # loads jsonschema
+lazy from kvorum.bulk.settings_types.json_schema import Schema
 lazy from kvorum.bulk.settings_types.other_sources import fields_by_origin  # needs pydantic
 lazy from kvorum.bulk.settings_types.schema_check import check_schema
 
