@@ -14,6 +14,7 @@ from collections.abc import Iterator
 from functools import cache
 from types import ModuleType
 
+import kvorum.client
 from kvorum.client import Client, errors, model, txn
 from kvorum.client.sync import (
     backup,
@@ -31,6 +32,7 @@ from kvorum.client.sync import (
     users,
 )
 from kvorum.client.wire import feeds
+from kvorum.schemas import checks, instances, verdicts
 from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "python-api.md"
@@ -117,7 +119,9 @@ def render() -> str:
     parts += [_stubs(builders), "The result of `key()` and `keys()` has these properties:\n"]
     parts += _members(_methods(txn.Subjects))
     parts += ["## Result types\n", "These immutable types are in `kvorum.client.model`.\n"]
-    parts += [_class_list(model), "## Exceptions\n"]
+    parts += [_class_list(model), "## Checks and instances\n"]
+    parts += ["These are the types in `SettingsRejected.report`, and in the result of `mirrors`.\n"]
+    parts += ["".join(map(_class_list, (checks, instances, verdicts))), "## Exceptions\n"]
     parts += ["These are also in `kvorum.client.errors`.\n"]
     return "\n".join([*parts, _class_list(errors)])
 
@@ -248,6 +252,8 @@ def _class_list(module: ModuleType) -> str:
     items = []
     classes = {node.name: node for node in _public(module) if isinstance(node, ast.ClassDef)}
     for name, node in classes.items():
+        if name not in kvorum.client.__all__:
+            continue
         bases = ", ".join(base for base in map(_source, node.bases) if base in classes)
         title = f"{name}({bases})" if bases else name
         attributes = ", ".join(f"`{text}`" for text in _attributes(node))
@@ -256,13 +262,22 @@ def _class_list(module: ModuleType) -> str:
     return "".join(items)
 
 
+def _without_metadata(annotation: ast.expr) -> ast.expr:
+    match annotation:
+        case ast.Subscript(ast.Name("Annotated"), ast.Tuple([kind, *_])):
+            return kind
+    return annotation
+
+
 def _attributes(node: ast.ClassDef) -> Iterator[str]:
     """Yield the fields, the properties and the attributes that the constructor sets."""
     methods = {member.name for member in node.body if isinstance(member, ast.FunctionDef)}
     for member in node.body:
         match member:
             case ast.AnnAssign(ast.Name(name), annotation) if _is_public(name):
-                yield f"{name}: {_source(annotation)}"
+                yield f"{name}: {_source(_without_metadata(annotation))}"
+            case ast.Assign([ast.Name(name)], ast.Constant(str(value))) if name.isupper():
+                yield f'{name} = "{value}"'
             case ast.FunctionDef(decorator_list=[ast.Name("property")]):
                 yield _typed_name(member)
             case ast.FunctionDef("__init__"):

@@ -72,10 +72,22 @@ if TYPE_CHECKING:
     from kvorum.client.wire.calls import ReadOptions
     from kvorum.client.wire.feeds import BackupHead
     from kvorum.client.wire.http import RenewToken
+    from kvorum.schemas.checks import ApplicationResult, CheckReport, CheckState
+    from kvorum.schemas.instances import (
+        GroupKind,
+        Instance,
+        InstanceState,
+        MirrorGroup,
+        Mirrors,
+        RejectedKey,
+        Rollout,
+    )
+    from kvorum.schemas.verdicts import Remark
 
 __all__ = [
     "Access",
     "Acquisition",
+    "ApplicationResult",
     "AsyncBackup",
     "AsyncChangeset",
     "AsyncClient",
@@ -109,6 +121,8 @@ __all__ = [
     "BatchResult",
     "Change",
     "Changeset",
+    "CheckReport",
+    "CheckState",
     "Claim",
     "ClaimQueue",
     "Client",
@@ -129,8 +143,11 @@ __all__ = [
     "Full",
     "FutureRevision",
     "Get",
+    "GroupKind",
     "HeldQueue",
     "Holders",
+    "Instance",
+    "InstanceState",
     "InvalidRequest",
     "Items",
     "Job",
@@ -151,6 +168,8 @@ __all__ = [
     "Member",
     "Members",
     "Mirror",
+    "MirrorGroup",
+    "Mirrors",
     "NewToken",
     "NodeStatus",
     "NotFound",
@@ -175,6 +194,8 @@ __all__ = [
     "ReadOptions",
     "Refused",
     "Registration",
+    "RejectedKey",
+    "Remark",
     "RenewToken",
     "RequestIdReused",
     "RetainedPrefix",
@@ -184,8 +205,10 @@ __all__ = [
     "Reverted",
     "Role",
     "Roles",
+    "Rollout",
     "Semaphore",
     "ServerFault",
+    "SettingsRejected",
     "Stream",
     "Subject",
     "Subjects",
@@ -228,6 +251,7 @@ _PER_CLIENT = (
     "recipes",
     "mirror",
 )
+_SCHEMAS = ("kvorum.schemas.checks", "kvorum.schemas.instances")
 """The modules in which the names are found, with those first that load the fewest others."""
 
 
@@ -242,9 +266,10 @@ def __getattr__(name: str) -> Any:
 
         package = "aio" if name.startswith("Async") else "sync"
         defined = name if name == "AsyncClient" else name.removeprefix("Async")
-        for path in (*_SHARED, *(f"{package}.{name}" for name in _PER_CLIENT)):
+        paths = (*_SHARED, *(f"{package}.{name}" for name in _PER_CLIENT))
+        for module in (*(f"{__name__}.{path}" for path in paths), *_SCHEMAS):
             with import_lock:
-                found = getattr(import_module(f"{__name__}.{path}"), defined, None)
+                found = getattr(import_module(module), defined, None)
             if found is not None:
                 return found
     raise AttributeError(f"module {__name__!r} has no attribute {name!r}")

@@ -15,6 +15,7 @@
           ValueMismatch        cas found a different value
           Taken                another lease holds the lock or leadership
         Compacted            the revision has been compacted
+        SettingsRejected     a running application rejects the change
         Full                 the store or a prefix has reached its quota
       OutcomeUnknown       the write may be applied; retry only with its request_id
       DeadlineExceeded     the call timed out
@@ -32,11 +33,14 @@ All of them can be pickled, so they propagate out of process pools.
 """
 
 from collections.abc import Mapping
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from msgspec import Struct
+from msgspec import Struct, ValidationError, convert
 
 from kvorum.errors import KvorumError
+
+if TYPE_CHECKING:
+    from kvorum.schemas.checks import CheckReport
 
 _NOTHING: Mapping[str, object] = frozendict()
 
@@ -178,6 +182,30 @@ class Compacted(Refused):
         reported = problem.number("oldestRevision") if problem else 0
         self.oldest_revision = oldest_revision or reported
         """The oldest revision that can be read or watched; 0 if the node did not report it."""
+
+
+class SettingsRejected(Refused):
+    """A running application rejects the change, which would make its valid settings invalid.
+
+    ``report`` names the application, its host and the invalid keys, as far as the user may read
+    them. To store the change anyway, pass ``skip_check=True``.
+    """
+
+    def __init__(self, detail: str, *, problem: Problem | None = None) -> None:
+        super().__init__(detail, problem=problem)
+        self.report: CheckReport = _report_in(problem, detail)
+
+
+def _report_in(problem: Problem | None, detail: str) -> CheckReport:
+    from kvorum.client.fork_locks import decoder_lock, import_lock  # noqa: PLC0415  # slow imports
+
+    with import_lock:
+        from kvorum.schemas.checks import CheckReport, CheckState  # noqa: PLC0415
+    try:
+        with decoder_lock:
+            return convert(problem and problem.fields.get("check"), CheckReport)
+    except ValidationError:  # The change is refused, whether or not the details can be read.
+        return CheckReport(CheckState.REFUSED, message=detail)
 
 
 class Full(Refused):

@@ -93,6 +93,8 @@ class Written(Struct, frozen=True):
             it may have been compacted; accessing it then raises ``ClientError``.
         replayed: Whether this is the stored result of an earlier request with the same
             ``request_id``. If so, nothing was written this time.
+        unchecked: Whether it was stored although an application that validates these keys has not
+            answered in time, or could not check them.
     """
 
     revision: int
@@ -100,6 +102,7 @@ class Written(Struct, frozen=True):
     changed: bool = True
     previous: KeyValue | None = None
     replayed: bool = False
+    unchecked: bool = False
 
 
 class BatchResult(Struct, frozen=True):
@@ -112,6 +115,7 @@ class BatchResult(Struct, frozen=True):
     request_id: str
     changed: int
     replayed: bool = False
+    unchecked: bool = False
 
 
 class RangeDeleted(Struct, frozen=True):
@@ -126,6 +130,7 @@ class RangeDeleted(Struct, frozen=True):
     deleted: int
     more: bool
     replayed: bool = False
+    unchecked: bool = False
 
 
 class Page[T](Struct, frozen=True):
@@ -171,6 +176,7 @@ class TxnResult(Struct, frozen=True):
     request_id: str
     results: tuple[OpResult, ...] = ()
     replayed: bool = False
+    unchecked: bool = False
 
     def __bool__(self) -> bool:
         return self.succeeded

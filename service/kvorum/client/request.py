@@ -48,6 +48,11 @@ class Response(Struct, frozen=True):
         """Whether this is the stored result of an earlier request with the same ID."""
         return self.headers.get("idempotent-replayed") == "true"
 
+    @property
+    def is_unchecked(self) -> bool:
+        """Whether a write was stored although an application has not checked it."""
+        return self.headers.get("kvorum-check") == "unchecked"
+
 
 class Call[T](Struct, frozen=True):
     """A request, with the function that parses its response and its retry properties.
@@ -73,6 +78,9 @@ class Call[T](Struct, frozen=True):
         waited_s: How long the caller has already waited in earlier calls of the same operation.
             The message of a timeout includes it.
         on_error: Converts an error response into a result, or raises.
+        stores_nothing: Whether it is retried like a read, although its method is not GET.
+        is_worth_waiting: Called with the endpoint when that has not started to respond in time. If
+            it returns True, the attempt gets that time again. Only the sync pool supports it.
     """
 
     operation: str
@@ -95,10 +103,12 @@ class Call[T](Struct, frozen=True):
     read_timeout_s: float = 0.0
     waited_s: float = 0.0
     on_error: Callable[[ClientError], T] | None = None
+    stores_nothing: bool = False
+    is_worth_waiting: Callable[[str], bool] | None = None
 
     @property
     def is_write(self) -> bool:
-        return self.method != "GET"
+        return self.method != "GET" and not self.stores_nothing
 
     @property
     def is_repeatable(self) -> bool:

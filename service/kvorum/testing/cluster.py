@@ -176,7 +176,7 @@ class LocalCluster:
         for lease in list(client.leases.list()):
             with suppress(LeaseNotFound):  # It has just expired.
                 client.leases.revoke(lease.id)
-        while client.delete_range(everything=True, limit=10_000).more:
+        while client.delete_range(everything=True, limit=10_000, skip_check=True).more:
             pass
         for kept in client.retention.list():  # Compaction would not empty these histories.
             client.retention.remove(kept.prefix)

@@ -8,6 +8,7 @@ from kvorum.client.model import Duration
 from kvorum.client.request import Call
 from kvorum.client.sync.executor import Executor
 from kvorum.client.wire.changeset_state import ChangesetState
+from kvorum.client.wire.write_checks import without_check
 
 
 class Changeset:
@@ -65,8 +66,12 @@ def run_write[T](
     message: str,
     changeset: Changeset | None,
     timeout_s: Duration | None,
+    *,
+    skip_check: bool = False,
 ) -> T:
-    """Execute a write with the ``message`` or the ``changeset`` that a public method was given."""
+    """Execute a write with the options that all public methods for writes have."""
+    if skip_check:
+        call = without_check(call)
     if changeset is None:
         if message:
             call = ChangesetState(message, 0).labelled(call)

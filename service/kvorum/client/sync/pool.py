@@ -131,7 +131,7 @@ class ConnectionPool:
                 reader.is_reusable = True  # Nothing was sent, so keep the connection.
                 return http.connection_failure(TimeoutError(), was_sent=False)
             _set_timeout(connection, left_s)
-            _roundtrip(connection, request, reader, deadline)
+            _roundtrip(connection, request, reader, step, deadline)
             if reader.is_streaming:
                 stream = _Stream(step, connection, reader, self._busy)
                 streams.append(stream)
@@ -205,7 +205,7 @@ class ConnectionPool:
         try:
             with self._open(origin, address[0], address[4], connect_s, deadline_s) as connection:
                 probe, request = http.probe_for(step, _time_left_s(step.read_timeout_s, deadline_s))
-                _roundtrip(connection, request, reader, Deadline(probe, monotonic()))
+                _roundtrip(connection, request, reader, probe, Deadline(probe, monotonic()))
         except (OSError, UnexpectedAnswer) as error:
             raise_interruption(error)
             return ""
@@ -409,7 +409,11 @@ def _wait[A, T](connection: socket.socket, operation: Callable[[A], T], argument
 
 
 def _roundtrip(
-    connection: socket.socket, request: bytes, reader: ResponseReader, deadline: Deadline
+    connection: socket.socket,
+    request: bytes,
+    reader: ResponseReader,
+    step: Send,
+    deadline: Deadline,
 ) -> None:
     """Send a request and read the response, or the headers of a stream. Raise ``OSError``.
 
@@ -425,6 +429,8 @@ def _roundtrip(
         raise_interruption(error)
         send_error = error
     try:
+        if step.call.is_worth_waiting is not None:
+            deadline = _wait_for_response(connection, reader, step, deadline)
         while not (reader.is_complete or reader.is_streaming):
             if (left_s := deadline.at_s - monotonic()) <= 0:
                 raise TimeoutError
@@ -439,6 +445,31 @@ def _roundtrip(
         raise send_error or error from error
     if send_error is not None:
         reader.is_reusable = False
+
+
+def _wait_for_response(
+    connection: socket.socket, reader: ResponseReader, step: Send, deadline: Deadline
+) -> Deadline:
+    """Read the start of a response, however late it is, while the call finds that worthwhile.
+
+    Return the deadline for the rest of the response.
+    """
+    assert step.call.is_worth_waiting is not None, "other calls have a fixed deadline"
+    while True:
+        try:
+            _set_timeout(connection, _time_left_s(step.read_timeout_s, deadline.at_s))
+            data = _wait(connection, connection.recv, _READ_BYTES)
+        except TimeoutError as error:
+            raise_interruption(error)
+            if not step.call.is_worth_waiting(step.endpoint):
+                raise
+            deadline = Deadline(step, monotonic())
+            continue
+        if data:
+            reader.take(data)
+        else:
+            reader.end()
+        return Deadline(step, monotonic())
 
 
 def shut_down(connection: socket.socket) -> None:

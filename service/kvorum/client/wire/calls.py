@@ -259,7 +259,12 @@ def _read_written(key: str, *, previous: bool = False) -> Callable[[Response], W
         kind = _WrittenWithoutPrevious if previous and parsed.previous is UNSET else Written
         before = parsed.previous.item(key) if parsed.previous else None
         return kind(
-            parsed.revision, parsed.request_id, previous=before, replayed=response.is_replay
+            parsed.revision,
+            parsed.request_id,
+            True,
+            before,
+            response.is_replay,
+            response.is_unchecked,
         )
 
     return read
@@ -362,7 +367,12 @@ def delete_range(
     def read(response: Response) -> RangeDeleted:
         parsed = decoded(response, _Deleted)
         return RangeDeleted(
-            parsed.revision, parsed.request_id, parsed.deleted, parsed.more, response.is_replay
+            parsed.revision,
+            parsed.request_id,
+            parsed.deleted,
+            parsed.more,
+            response.is_replay,
+            response.is_unchecked,
         )
 
     return write_call("delete_range", "DELETE", "/keys", read, query=query, request_id=request_id)
@@ -426,7 +436,12 @@ def txn(
         parsed = decoded(response, _Txn)
         results = _results_of(if_true if parsed.succeeded else if_false, parsed.results)
         return TxnResult(
-            parsed.succeeded, parsed.revision, parsed.request_id, results, response.is_replay
+            parsed.succeeded,
+            parsed.revision,
+            parsed.request_id,
+            results,
+            response.is_replay,
+            response.is_unchecked,
         )
 
     return write_call("txn", "POST", "/txn", read, body, request_id=request_id)
@@ -453,7 +468,13 @@ def batch(operations: Write | Iterable[Write], *, request_id: str = "") -> Call[
 
     def read(response: Response) -> BatchResult:
         parsed = decoded(response, _Batch)
-        return BatchResult(parsed.revision, parsed.request_id, parsed.changed, response.is_replay)
+        return BatchResult(
+            parsed.revision,
+            parsed.request_id,
+            parsed.changed,
+            response.is_replay,
+            response.is_unchecked,
+        )
 
     return write_call("batch", "POST", "/batch", read, body, request_id=request_id)
 

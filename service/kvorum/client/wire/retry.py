@@ -250,6 +250,7 @@ _BY_KIND: Mapping[str, type[ClientError]] = {
     "permission-denied": errors.PermissionDenied,
     "future-revision": errors.FutureRevision,
     "request-id-reused": errors.RequestIdReused,
+    "settings-rejected": errors.SettingsRejected,
 }
 """Errors for the problem kinds that the status code alone does not identify."""
 
@@ -768,7 +769,9 @@ def _result[T](state: _RetryState[T], response: Response) -> T:
         error = unexpected
     is_from_proxy = error.problem is None or not error.problem.kind
     is_unread = is_from_proxy or response.status in _REJECTED_BEFORE_LOOKUP
-    if state.is_unknown and call.is_write and is_unread and not response.is_replay:
+    # A refusal is not stored, so an earlier attempt can still pass its check on another node.
+    is_undecided = is_unread or isinstance(error, errors.SettingsRejected)
+    if state.is_unknown and call.is_write and is_undecided and not response.is_replay:
         raise OutcomeUnknown(
             f"{error.detail}. An earlier attempt may have been applied",
             request_id=call.request_id,

@@ -15,6 +15,7 @@ from kvorum.client.errors import (
 from kvorum.client.model import Author, KeptKey, Reverted
 from kvorum.client.request import Call, Query, WireKeyValue, flag
 from kvorum.client.wire.calls import read_call, reader, write_call
+from kvorum.schemas.checks import CheckReport
 from kvorum.util.text import counted
 
 
@@ -44,6 +45,8 @@ class RevertPage(Struct, rename="camel"):
     user: str | None
     cursor: str = ""
     revert_cursor: str = ""
+    check: CheckReport | None = None
+    """On the first page of a preview, if the caller may write the keys."""
 
 
 def preview(number: int, cursor: str, *, values: bool = False) -> Call[RevertPage]:
