@@ -108,7 +108,7 @@ class KvorumStore:
 
     async def write(self, entries: Sequence[Entry], mark: Mark) -> int | None:
         try:
-            operations = [*map(_operation, entries), _operation(Entry(mark.key, mark.value))]
+            operations = [_operation(Entry(mark.key, mark.value)), *map(_operation, entries)]
         except UnicodeDecodeError as error:
             raise WriteRejected("the key is not UTF-8") from error
         unchanged = key(mark.key.decode()).mod_revision == mark.revision

@@ -31,12 +31,12 @@ from kvorum.migration.etcd_store import (
     WriteRejected,
 )
 from kvorum.schemas.lock_keys import LOCK_PREFIXES
-from kvorum.schemas.own_keys import is_internal
+from kvorum.schemas.own_keys import MIGRATIONS, is_internal
 from kvorum.util.reporting import Progress
 
 # --- Planning writes -------------------------------------------------------------------------
 
-MARKER_PREFIX: Final = b"_moves/"
+MARKER_PREFIX: Final = MIGRATIONS.encode()
 """The prefix of marker keys, by which a migration recognizes its own writes."""
 BYTES_MAX: Final = 1 << 20
 """The size limit of one write, unless a single entry is larger."""
@@ -242,6 +242,8 @@ class Writer:
         """The target revision of this migration's last write, or 0 if there was none."""
         self.has_replaced = False
         """Whether any run had ``--replace``, so that the target can have other clients' keys."""
+        self.is_following = False
+        """Whether it writes the source's changes, for whose end a file mirror must not wait."""
         self._target = target
         self._mark: Final = mark
         self._leases = leases
@@ -336,7 +338,8 @@ class Writer:
             journal.announce()
         self._number += 1
         progress = {"run": self._run, "write": self._number, "revision": revision}
-        value = json.dumps(progress | {"hasReplaced": self.has_replaced}).encode()
+        mode = {"hasReplaced": self.has_replaced, "isFollowing": self.is_following}
+        value = json.dumps(progress | mode).encode()
         while True:
             mark = Mark(self._mark, value, self.marked_revision)
             with journal.sending(WriteRejected, LeaseExpired, StoreFailed, changes=len(entries)):
@@ -461,6 +464,7 @@ class Migrator:
 
     async def _copy(self, *, replaces: bool) -> None:
         self.revision = 0
+        self._writer.is_following = False
         await self._begin(replaces=replaces)
         total = await self._source.count()
         first = await self._source.page()
@@ -529,6 +533,7 @@ class Migrator:
             yield entry
 
     async def _follow(self) -> None:
+        self._writer.is_following = True
         async with aclosing(self._source.changes(self.revision + 1)) as found:
             async for changes in found:
                 for change in joined(changes, self._target.operations_max):

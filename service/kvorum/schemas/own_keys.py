@@ -10,6 +10,11 @@ from kvorum.schemas.conventions import DEPLOY_BASES
 from kvorum.schemas.lock_keys import ELECTIONS, LOCK_PREFIXES, LOCKS
 from kvorum.schemas.verdicts import RECORDS, is_record
 
+MIGRATIONS: Final = "_moves/"
+"""The folder of the marker keys. Each write of a migration to kvorum first updates its marker."""
+FOLLOWING_MARK: Final = b'"isFollowing": true'
+"""The marker's value contains this if the write is a later change of the source, and no copy."""
+
 OWN_FOLDERS: Final[frozendict[str, Literal["records", "locks", "probes"]]] = frozendict(
     {
         "_backups/": "records",
@@ -18,7 +23,7 @@ OWN_FOLDERS: Final[frozendict[str, Literal["records", "locks", "probes"]]] = fro
         ELECTIONS: "locks",
         LOCKS: "locks",
         RECORDS: "records",
-        "_moves/": "records",
+        MIGRATIONS: "records",
         "_selftest/": "probes",
     }
 )

@@ -6,7 +6,7 @@ from base64 import b64decode, b64encode
 from itertools import chain
 from pathlib import Path
 
-from kvorum.client import AsyncClient
+from kvorum.client import AsyncClient, Client
 from kvorum.migration.kvorum_store import KvorumStore
 from tests.compat.etcd import moves, servers
 from tests.support.cli.command_line import CommandLine, ended
@@ -55,6 +55,11 @@ def test_import_resumes_after_etcd_restarts(tmp_path: Path) -> None:
                     "the import has resumed",
                     lambda: run("ls", "move/", "--keys-only").lines == left,
                 )
+            with Client(endpoint) as client, client.watch(prefix="move/", from_revision=1) as watch:
+                copied, followed = next(watch), next(watch)
+                assert followed.changeset == 0, "a file mirror would wait for the end of the import"
+            run("revert", str(copied.revision))
+            assert run("ls", "move/", "--keys-only").lines == []
         finally:
             old.close()
 

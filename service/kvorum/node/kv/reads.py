@@ -53,9 +53,11 @@ from kvorum.node.types import (
     Staleness,
 )
 from kvorum.node.waiters import Waiter
+from kvorum.schemas.own_keys import FOLLOWING_MARK, MIGRATIONS
 from kvorum.util.compiling import mypyc_attr
 
 _READ: Final = Access.READ  # A global is faster to load than an enum member.
+_MIGRATIONS: Final = MIGRATIONS.encode()
 
 
 type _Executor = Callable[[Any, Staleness | None], Any]
@@ -546,8 +548,16 @@ class ReadService:
         return self._machine.store
 
     def continued_changeset(self, revision: int) -> int:
-        """Return the changeset that a recent revision continues, or 0 if it starts one."""
-        return self._machine.history_of(EVERYTHING).labels.find(revision).changeset
+        """Return the changeset of which a recent revision is a further part, or else 0.
+
+        What a migration follows joins its changeset too, so that a revert undoes the whole run. But
+        each of those changes stands alone, and a watcher must not wait for the last one.
+        """
+        changeset = self._machine.history_of(EVERYTHING).labels.find(revision).changeset
+        first = next(self._machine.store.events_back_from(revision, 0), None) if changeset else None
+        if first is not None and first.record is not None and first.key.startswith(_MIGRATIONS):
+            return 0 if FOLLOWING_MARK in first.record.value else changeset
+        return changeset
 
     def compaction_horizon(self) -> int:
         """Return the revision up to which history is compacted or will be compacted soon.
