@@ -1,7 +1,7 @@
 """The status of a cluster member, as it appears in ``GET /cluster/status``.
 
 The node fills these structs, the REST API encodes them unchanged, and the CLI decodes them.
-``RoleChangeItem`` and ``MemberStoreItem`` are also part of the reports that members exchange.
+The smaller structs are also part of the reports that members exchange.
 
 Class names, docstrings and descriptions are published as OpenAPI schemas. A new field needs a
 default, so that responses and reports from the last release can still be decoded.
@@ -59,6 +59,14 @@ class RoleChangeItem(Struct, frozen=True, gc=False, rename="camel"):
     ] = False
 
 
+class PredecessorItem(Struct, frozen=True, gc=False, rename="camel"):
+    """A member's last contact with a leader, recorded when it learned of the next one."""
+
+    term: Annotated[int, doc("The term of the next leader.", 3)]
+    name: Annotated[str, doc("The name of the earlier leader, which may be the member.", "Node-1")]
+    age_ms: Annotated[int, doc("Milliseconds since that contact.", 13600)]
+
+
 class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
     """The size of a member's store."""
 
@@ -75,7 +83,7 @@ class MemberStoreItem(Struct, frozen=True, gc=False, rename="camel"):
 class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=True):
     """The status of a member. Fields that it has not reported recently are null.
 
-    `recent`, `release`, `machine` and `zone` keep their last known values.
+    `recent`, `predecessors`, `release`, `machine` and `zone` keep their last known values.
     """
 
     id: MemberId
@@ -104,6 +112,10 @@ class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     age_ms: Annotated[
         int | None, doc("Milliseconds since either heard from it. 0 for this node.", 120)
     ] = None
+    is_age_lower_bound: Annotated[
+        bool,
+        doc("Whether `ageMs` counts from the election, for lack of an earlier contact.", False),
+    ] = False
     refusal: Annotated[
         str | None, doc("Why it stopped serving, or null if it is serving.", None)
     ] = None
@@ -130,4 +142,7 @@ class MemberStatusItem(Struct, frozen=True, gc=False, rename="camel", kw_only=Tr
     up_ms: Annotated[int | None, doc("Milliseconds since it started.", 600000)] = None
     recent: Annotated[
         tuple[RoleChangeItem, ...], doc("Its last 32 changes of `state`, newest first.")
+    ] = ()
+    predecessors: Annotated[
+        tuple[PredecessorItem, ...], doc("The last 8 leaders that it has lost, newest first.")
     ] = ()

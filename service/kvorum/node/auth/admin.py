@@ -484,6 +484,13 @@ class AuthAdmin:
             raise UserChangeRefused.because(AuthReason.ROLE_NOT_FOUND)
         return role_view(role)
 
+    async def grantable_role(self, name: str) -> RoleView:
+        """Like :meth:`role`, but also return ``root``, which users can have without its record."""
+        await self._check_view(None, name)
+        if name == ROOT and name not in self._context.machine.users.roles:
+            return RoleView(name, (), True)
+        return await self.role(name, after_change=True)
+
     async def tokens(self, user: str = "") -> tuple[TokenView, ...]:
         """Return a user's tokens, or all tokens, oldest first. Users may list their own."""
         await self._check_view(user or None, None)

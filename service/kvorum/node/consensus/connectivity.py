@@ -173,6 +173,13 @@ class Links:
         connectivity = self.connectivity()
         return connectivity.margin() if connectivity.leader in self._reports() else None
 
+    def silence_s(self, member: NodeId) -> float | None:
+        """Return the time since a voter's last report arrived, or None if that is unknown."""
+        if member not in self._received or not self._raft.membership.is_voter(member):
+            return None
+        _, received_s = self._received[member]
+        return self._clock.monotonic_s() - received_s
+
     def publish(self) -> None:
         """Send the reports to all members if one has changed or they are due."""
         state, now_s = self._raft, self._clock.monotonic_s()

@@ -650,6 +650,8 @@ class Driver:
         if state.leader != self._term_and_leader[1]:
             self._observer.leader_changed(state.term, state.leader)
         self._term_and_leader = (state.term, state.leader)
+        if state.leader is not None:
+            self._leadership.on_leader_known(state.term)
         self._leadership.report(state.leader)
         self.links.publish()
         if state.role is Role.LEADER:

@@ -6,6 +6,7 @@ staleness of the local state.
 
 from collections.abc import Callable
 from math import inf
+from typing import NamedTuple
 
 from kvorum.node.consensus.latency import Latency
 from kvorum.node.options import NodeOptions
@@ -156,6 +157,14 @@ The peer repeats it much more often than that while it applies.
 """
 
 
+class Predecessor(NamedTuple):
+    """The last leader that this node knew before that of ``term``, and when it last heard it."""
+
+    term: Term
+    leader: NodeId
+    contact_s: float
+
+
 class KnownLeader:
     """The current leader, and this node's contact with it. The driver keeps it up to date.
 
@@ -184,6 +193,9 @@ class KnownLeader:
         self.freshness = Freshness(options, self._boot_clock)
         self.latency = Latency(options, clock)
         self._contact_term: Term | None = None
+        self._earlier_contact_s: float | None = None  # the last one before `_contact_term`
+        self._led_term: Term | None = None  # the last term whose leader was known
+        self.predecessor: Predecessor | None = None
         self._rejection = ""
         self._rejected_s = 0.0
         self._is_untrusted = False
@@ -199,7 +211,9 @@ class KnownLeader:
         """Record that a message from the leader of ``term`` has just arrived."""
         now_s = self._boot_clock.monotonic_s()
         gap_s = 0.0 if self._contact_s is None else now_s - self._contact_s
-        if gap_s > self.latency.normal_s_max and term is not None and term == self._contact_term:
+        if term != self._contact_term:
+            self._earlier_contact_s = self._contact_s
+        elif gap_s > self.latency.normal_s_max and term is not None:
             self.latency.heartbeat_gap(gap_s)
         self._contact_s, self._contact_term = now_s, term
 
@@ -208,6 +222,19 @@ class KnownLeader:
         if self.is_leader:
             return 0.0
         return None if self._contact_s is None else self._boot_clock.monotonic_s() - self._contact_s
+
+    def on_leader_known(self, term: Term) -> None:
+        """Record the last contact with the previous leader. Call it before :meth:`report`."""
+        if term == self._led_term:
+            return
+        self._led_term = term
+        previous = self.leader or self._previous
+        contact_s = self._earlier_contact_s if term == self._contact_term else self._contact_s
+        if self.is_leader:
+            self.predecessor = Predecessor(term, self._self, self._clock.monotonic_s())
+        elif previous is not None and contact_s is not None:
+            age_s = self._boot_clock.monotonic_s() - contact_s
+            self.predecessor = Predecessor(term, previous, self._clock.monotonic_s() - age_s)
 
     def predecessor_silence_s(self, member: NodeId) -> float | None:
         """Return the time since the last message of the leader that this node has replaced.

@@ -10,7 +10,6 @@ The result is one ``MemberStatusItem`` per member, and the health issues that fo
 import asyncio
 import logging
 from asyncio import Future
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 import msgspec
@@ -26,7 +25,7 @@ from kvorum.node.integrity.peers import Condition
 from kvorum.node.integrity.wiring import Integrity
 from kvorum.node.kv.history_reads import describe_retention
 from kvorum.node.kv.quotas import describe_quotas
-from kvorum.node.ports import Clock, HostSample
+from kvorum.node.ports import HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.joining import Joining
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
@@ -40,12 +39,13 @@ from kvorum.node.status.repairs import (
     explain_missing_cluster,
     known_nodes,
 )
+from kvorum.node.status.role_history import RoleHistory
 from kvorum.node.status.views import MembersView, MemberView
 from kvorum.node.waiters import complete
 from kvorum.raft.membership import added_at_index, address_of
 from kvorum.raft.messages import StatusNote
 from kvorum.raft.types import EntryId, Index, NodeId, Role, Term
-from kvorum.raft.view import FollowerView, RaftView
+from kvorum.raft.view import FollowerView
 from kvorum.schemas import health_issues
 from kvorum.schemas.health_issues import (
     NEARLY_FULL_MIN,
@@ -56,55 +56,29 @@ from kvorum.schemas.health_issues import (
     check_credentials,
     worst_first,
 )
-from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
+from kvorum.schemas.member_status import (
+    MemberStatusItem,
+    MemberStoreItem,
+    PredecessorItem,
+    RoleChangeItem,
+)
 from kvorum.schemas.quotas import QuotaItem, check_quotas
 from kvorum.schemas.retention import RetentionItem, check_retention
 
 # --- This node's report ---------------------------------------------------------------
 
-CHANGES_KEPT = 32
-
-
-class RoleHistory:
-    """The latest changes of this node's Raft role. Call ``update`` after each driver step."""
-
-    def __init__(self, state: RaftView, clock: Clock) -> None:
-        self._state = state
-        self._clock = clock
-        self._role = state.role
-        self._changes = deque([(state.role, state.term, clock.monotonic_s())], CHANGES_KEPT)
-        self._transfer_terms = deque[Term](maxlen=CHANGES_KEPT)
-
-    def on_transfer(self, term: Term) -> None:
-        """Record that this node campaigns in ``term`` at the leader's request."""
-        self._transfer_terms.append(term)
-
-    def update(self) -> None:
-        if self._state.role is not self._role:
-            self._role = self._state.role
-            self._changes.append((self._role, self._state.term, self._clock.monotonic_s()))
-
-    def recent(self) -> tuple[RoleChangeItem, ...]:
-        """Return the role changes, newest first. They carry ages, since clocks may differ."""
-        now_s = self._clock.monotonic_s()
-        return tuple(
-            RoleChangeItem(
-                role,
-                term,
-                round((now_s - since_s) * 1000),
-                is_transfer=role is Role.CANDIDATE and term in self._transfer_terms,
-            )
-            for role, term, since_s in reversed(self._changes)
-        )
-
 
 class FollowerReport(Struct, frozen=True, gc=False, rename="camel"):
-    """The leader's view of a follower: its last contact, whether it responds, and its lag."""
+    """The leader's view of a follower: its last contact, whether it responds, and its lag.
+
+    With ``is_lower_bound``, no contact is known, and ``silent_ms`` counts from the election.
+    """
 
     member: str
     silent_ms: int
     answers: bool
     lag: int
+    is_lower_bound: bool = False
 
 
 class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -136,6 +110,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     lag: int
     up_ms: int
     recent: tuple[RoleChangeItem, ...] = ()
+    predecessors: tuple[PredecessorItem, ...] = ()
     followers: tuple[FollowerReport, ...] = ()
     store: MemberStoreItem | None = None
     refusal: str = ""
@@ -169,6 +144,7 @@ class OwnReport:
         context: NodeContext,
         roles: RoleHistory,
         stall: StallDetector,
+        links: Links,
         integrity: Integrity,
         *,
         host: Callable[[], HostSample],
@@ -178,6 +154,7 @@ class OwnReport:
         self._context = context
         self._roles = roles
         self._stall = stall
+        self._links = links
         self._host = host
         self.integrity = integrity
         self._limits = limits
@@ -192,6 +169,7 @@ class OwnReport:
         applied, committed = machine.applied_index, state.log.commit
         is_secured = options.requires_client_certificate or machine.users.mode is Mode.ON
         usage = machine.key_count, machine.size_bytes, options.quota_bytes, machine.is_full
+        recent, predecessors = self._roles.report()
         return MemberReport(
             state=state.role,
             term=state.term,
@@ -200,8 +178,9 @@ class OwnReport:
             last_index=state.log.last_index,
             lag=max(0, max(state.leader_commit, committed) - applied),
             up_ms=round((context.clock.monotonic_s() - self._started_s) * 1000),
-            recent=self._roles.recent(),
-            followers=self._followers(),
+            recent=recent,
+            predecessors=predecessors,
+            followers=tuple(self._follower(*each) for each in state.progress.items()),
             store=MemberStoreItem(*usage, machine.retention.reserved_bytes),
             refusal=integrity.quarantine.condition().quarantine
             or context.restrictions.reason
@@ -266,24 +245,26 @@ class OwnReport:
             return context.leadership.rejection
         return explain_missing_cluster(context.options.cluster_id)
 
-    def _followers(self) -> tuple[FollowerReport, ...]:
-        state, options = self._context.raft, self._context.options
-        return tuple(
-            FollowerReport(
-                follower,
-                round(self._silent_s(follower, progress) * 1000),
-                progress.is_active(options.election_ticks_max),
-                progress.lag,
-            )
-            for follower, progress in state.progress.items()
+    def _follower(self, follower: NodeId, progress: FollowerView) -> FollowerReport:
+        """Describe a follower. If it has not responded in this term, earlier contacts count."""
+        options = self._context.options
+        earlier_s = None if progress.has_responded else self._last_heard_s(follower)
+        silent_s = progress.silent_ticks * options.tick_s
+        return FollowerReport(
+            follower,
+            round(max(silent_s, earlier_s or 0) * 1000),
+            progress.is_active(options.election_ticks_max),
+            progress.lag,
+            is_lower_bound=not progress.has_responded and earlier_s is None,
         )
 
-    def _silent_s(self, follower: NodeId, progress: FollowerView) -> float:
-        """Return the time since a follower was last heard, also as the previous leader."""
-        as_leader_s = self._context.leadership.predecessor_silence_s(follower)
-        if as_leader_s is None or progress.has_responded:
-            return progress.silent_ticks * self._context.options.tick_s
-        return as_leader_s
+    def _last_heard_s(self, member: NodeId) -> float | None:
+        """Return the age of a member's last message as the leader, or of its last link report."""
+        ages_s = (
+            self._context.leadership.predecessor_silence_s(member),
+            self._links.silence_s(member),
+        )
+        return min((age_s for age_s in ages_s if age_s is not None), default=None)
 
 
 # --- Collecting reports ---------------------------------------------------------------
@@ -581,10 +562,20 @@ class Overviews:
         if member == self._reports.node:
             return with_report(status, own, age_ms=0), own
         if follower is None:
-            status = replace(status, answers=self._reports.is_connected_without_reports(member))
+            silent_s = self._reports.links.silence_s(member)
+            status = replace(
+                status,
+                answers=self._reports.is_connected_without_reports(member),
+                age_ms=None if silent_s is None else round(silent_s * 1000),
+            )
         else:
-            answers, age_ms = follower.answers, follower.silent_ms
-            status = replace(status, answers=answers, age_ms=age_ms, lag=follower.lag)
+            status = replace(
+                status,
+                answers=follower.answers,
+                age_ms=follower.silent_ms,
+                is_age_lower_bound=follower.is_lower_bound,
+                lag=follower.lag,
+            )
         stopped = heard.get(address_of(member))
         if not status.answers and stopped is not None and (why := _why_rejected(stopped)):
             status = replace(status, name=status.name or stopped.name, refusal=why)
@@ -665,6 +656,7 @@ def with_report(status: MemberStatusItem, report: MemberReport, *, age_ms: int) 
         state=report.state,
         answers=True,
         age_ms=age_ms,
+        is_age_lower_bound=False,
         refusal=report.refusal or None,
         mismatches=report.mismatches,
         is_disk_stalled=report.is_disk_stalled,
@@ -715,9 +707,11 @@ def _with_last_known(
 ) -> MemberStatusItem:
     """Return ``status`` with those parts of a member's report that stay useful when outdated."""
     recent = tuple(replace(change, age_ms=change.age_ms + age_ms) for change in report.recent)
+    predecessors = tuple(replace(one, age_ms=one.age_ms + age_ms) for one in report.predecessors)
     return replace(
         status,
         recent=recent,
+        predecessors=predecessors,
         release=report.release or None,
         url=report.url or None,
         machine=report.machine or None,

@@ -11,8 +11,9 @@ from kvorum.node.ports import HostSample
 from kvorum.node.status.joining import Joining
 from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
-from kvorum.node.status.overview import OwnReport, Reports, RoleHistory
+from kvorum.node.status.overview import OwnReport, Reports
 from kvorum.node.status.readiness import Readiness
+from kvorum.node.status.role_history import RoleHistory
 from kvorum.raft.messages import Event
 from kvorum.schemas.health_issues import ExpiringCredential
 
@@ -31,12 +32,13 @@ class Status:
     ) -> None:
         self.readiness = readiness = Readiness(context, bootstrap, driver.stall)
         self.availability, self.drain = readiness.availability, readiness.drain
-        self._roles = RoleHistory(context.raft, context.clock)
+        self._roles = RoleHistory(context)
         self._joining = Joining(context, integrity.suspects)
         own_report = OwnReport(
             context,
             self._roles,
             driver.stall,
+            driver.links,
             integrity,
             host=host,
             limits=kv.limits.issues,

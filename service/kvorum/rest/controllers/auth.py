@@ -499,7 +499,7 @@ class RoleController(Controller):
     @get("/{name:str}", operation_id="findRole", responses=_READ)
     async def find(self, kv: Kv, request_id: RequestId, name: RoleInPath) -> RoleResponse:
         """Get a role."""
-        return _role_response(kv, request_id, await kv.users.role(name))
+        return _role_response(kv, request_id, await kv.users.grantable_role(name))
 
     @put("/{name:str}", operation_id="addRole", status_code=201, responses=_CHANGE_ERRORS)
     async def add(self, kv: Kv, request_id: RequestId, name: RoleInPath) -> RoleResponse:

@@ -156,6 +156,7 @@ class ClusterStatusResponse(NodeResponse, frozen=True, kw_only=True):
             12,
         ),
     ]
+    is_authenticated: Annotated[bool, doc("Whether this request was made as a user.", True)]
     is_joint: IsJoint
     margin: Annotated[int, doc(member_status.MARGIN, 1)]
     store: StoreItem
@@ -193,6 +194,7 @@ class ClusterController(Controller):
             cluster_uid=kv.cluster_uid.value,
             term=kv.term,
             last_contact_ms=kv.staleness().last_contact_ms,
+            is_authenticated=bool(kv.user),
             is_joint=overview.membership.is_joint,
             margin=overview.margin,
             store=convert(kv.store_info(), StoreItem, from_attributes=True),

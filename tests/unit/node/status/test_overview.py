@@ -1,4 +1,4 @@
-"""Collecting the members' reports into the cluster status, and the role history."""
+"""Collecting the members' reports into the cluster status."""
 
 import asyncio
 from asyncio import Task
@@ -11,23 +11,17 @@ from kvorum.node.consensus.connectivity import LINKS_NOTE_START
 from kvorum.node.integrity.peers import Condition
 from kvorum.node.restrictions import Cause
 from kvorum.node.status.overview import (
-    CHANGES_KEPT,
     ROUND_S,
     FollowerReport,
     MemberReport,
     Overview,
-    RoleHistory,
 )
 from kvorum.raft.messages import StatusNote
-from kvorum.raft.state import State
-from kvorum.raft.types import EntryId, NodeId, Role, Term
+from kvorum.raft.types import EntryId, NodeId, Term
 from kvorum.schemas.health_issues import IssueKind
 from kvorum.schemas.member_status import MemberStatusItem, MemberStoreItem, RoleChangeItem
-from tests.support.node.fakes import OTHER, SELF, THIRD, FakeClock, settle
+from tests.support.node.fakes import OTHER, SELF, THIRD, settle
 from tests.unit.node.driver_bench import DriverBench
-from tests.unit.node.service_bench import ServiceBench
-
-# --- Overview -------------------------------------------------------------------------
 
 REPORT = MemberReport(
     state="follower",
@@ -153,6 +147,23 @@ async def test_the_leader_knows_since_when_a_member_is_silent() -> None:
         assert (silent.answers, silent.age_ms, silent.lag) == (False, 700, 12)
 
 
+async def test_a_new_leader_knows_since_when_a_voter_is_silent() -> None:
+    async with OverviewBench(away=[OTHER, THIRD]) as cluster:
+        links = {THIRD: {"incarnation": 1, "serial": 1, "report": {}}}
+        await cluster.answer(THIRD, msgspec.json.encode({"links": links}))
+        cluster.clock.advance(16)
+        await cluster.lead()
+        members = by_id(await cluster.look())
+        assert (members[THIRD].age_ms or 0) > 16_000
+        assert not members[THIRD].is_age_lower_bound
+
+
+async def test_without_an_earlier_contact_the_silence_is_a_lower_bound() -> None:
+    async with OverviewBench(away=[THIRD]) as cluster:
+        await cluster.lead()
+        assert by_id(await cluster.look())[THIRD].is_age_lower_bound
+
+
 async def test_health_issues_are_sorted_by_severity() -> None:
     full = MemberStoreItem(1, 100, 100, is_full=True, reserved_bytes=0)
     removed = msgspec.structs.replace(REPORT, refusal="it was removed", store=full)
@@ -224,37 +235,3 @@ async def test_unknown_report_fields_are_ignored() -> None:
         await cluster.answer(OTHER, msgspec.json.encode(more))
         other = by_id(await looking)[OTHER]
         assert (other.state, other.up_ms, other.store) == ("leader", 9000, LEADER.store)
-
-
-# --- Role history ---------------------------------------------------------------------
-
-
-async def history() -> tuple[RoleHistory, State, FakeClock]:
-    bench = ServiceBench()
-    return RoleHistory(bench.core.state, bench.clock), bench.core.state, bench.clock
-
-
-async def test_an_election_is_seen_step_by_step() -> None:
-    roles, state, clock = await history()
-    for role, term in ((Role.PRE_CANDIDATE, 1), (Role.CANDIDATE, 2), (Role.LEADER, 2)):
-        clock.advance(1)
-        state.role, state.term = role, Term(term)
-        roles.update()
-        roles.update()  # nothing changed meanwhile
-    clock.advance(0.5)
-    assert roles.recent() == (
-        RoleChangeItem("leader", 2, 500),
-        RoleChangeItem("candidate", 2, 1500),
-        RoleChangeItem("pre-candidate", 1, 2500),
-        RoleChangeItem("follower", 1, 3500),
-    )
-
-
-async def test_only_the_last_changes_are_kept() -> None:
-    roles, state, _ = await history()
-    for _ in range(CHANGES_KEPT):
-        for role in (Role.PRE_CANDIDATE, Role.FOLLOWER):
-            state.role = role
-            roles.update()
-    assert len(roles.recent()) == CHANGES_KEPT
-    assert roles.recent()[0].state == "follower"
