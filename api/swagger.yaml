@@ -5889,6 +5889,7 @@ paths:
                 clusterUid: c41d7e09a2b65f38
                 term: 3
                 lastContactMs: 12
+                isAuthenticated: true
                 isJoint: false
                 margin: 1
                 store:
@@ -5936,6 +5937,7 @@ paths:
                   marginIfRemoved: 0
                   marginIfPromoted: 1
                   ageMs: 120
+                  isAgeLowerBound: false
                   refusal: null
                   mismatches: 0
                   isDiskStalled: false
@@ -5960,6 +5962,10 @@ paths:
                   - state: leader
                     term: 3
                     ageMs: 13000
+                  predecessors:
+                  - term: 3
+                    name: Node-1
+                    ageMs: 13600
                 findings:
                 - kind: unreachable
                   severity: warning
@@ -7802,6 +7808,11 @@ components:
           - type: integer
             format: int64
           - type: 'null'
+        isAuthenticated:
+          description: Whether this request was made as a user.
+          examples:
+          - true
+          type: boolean
         isJoint:
           description: Whether the voters are changing, under joint consensus.
           examples:
@@ -7848,6 +7859,7 @@ components:
       - clusterUid
       - term
       - lastContactMs
+      - isAuthenticated
       - isJoint
       - margin
       - store
@@ -10338,7 +10350,7 @@ components:
       description: 'The status of a member. Fields that it has not reported recently are null.
 
 
-        `recent`, `release`, `machine` and `zone` keep their last known values.'
+        `recent`, `predecessors`, `release`, `machine` and `zone` keep their last known values.'
       type: object
       properties:
         id:
@@ -10425,6 +10437,11 @@ components:
           - type: integer
             format: int64
           - type: 'null'
+        isAgeLowerBound:
+          description: Whether `ageMs` counts from the election, for lack of an earlier contact.
+          examples:
+          - false
+          type: boolean
         refusal:
           description: Why it stopped serving, or null if it is serving.
           examples:
@@ -10541,6 +10558,11 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/RoleChangeItem'
+        predecessors:
+          description: The last 8 leaders that it has lost, newest first.
+          type: array
+          items:
+            $ref: '#/components/schemas/PredecessorItem'
       required:
       - id
       - name
@@ -10556,6 +10578,7 @@ components:
       - marginIfRemoved
       - marginIfPromoted
       - ageMs
+      - isAgeLowerBound
       - refusal
       - mismatches
       - isDiskStalled
@@ -10572,6 +10595,7 @@ components:
       - release
       - upMs
       - recent
+      - predecessors
     MemberStoreItem:
       title: MemberStoreItem
       description: The size of a member's store.
@@ -11094,6 +11118,32 @@ components:
       - byte
       - line
       - column
+    PredecessorItem:
+      title: PredecessorItem
+      description: A member's last contact with a leader, recorded when it learned of the next one.
+      type: object
+      properties:
+        term:
+          description: The term of the next leader.
+          examples:
+          - 3
+          type: integer
+          format: int64
+        name:
+          description: The name of the earlier leader, which may be the member.
+          examples:
+          - Node-1
+          type: string
+        ageMs:
+          description: Milliseconds since that contact.
+          examples:
+          - 13600
+          type: integer
+          format: int64
+      required:
+      - term
+      - name
+      - ageMs
     Problem:
       title: Problem
       description: 'An RFC 9457 problem document.

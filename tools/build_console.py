@@ -22,7 +22,7 @@ COPIED = ("index.html", "icon.svg")
 BUNDLED = ("preact", "@preact/signals", "@preact/signals-core")
 LICENCES = "LICENSES.txt"
 
-SIZE_MAX = 75_000
+SIZE_MAX = 80_000
 """The limit on the total gzipped size of the files that a browser loads at startup, in bytes."""
 
 

@@ -159,7 +159,8 @@ function takeUser(current: Me): void {
   needsSignIn.value = false;
 }
 
-async function loadUser(): Promise<void> {
+/** Read the current user and their permissions again. */
+export async function loadUser(): Promise<void> {
   if (isLoadingUser || hasUserChanged.peek()) return;
   isLoadingUser = true;
   loadedAt = Date.now();

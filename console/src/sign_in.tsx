@@ -90,13 +90,13 @@ export function SignIn() {
 
 /**
  * The current user and a button to sign in or out. Hidden while authentication is disabled. A page
- * that was loaded without a leader knows neither the user nor the mode, so it offers to sign out.
+ * that was loaded without a leader knows only whether it has a user.
  */
 export function Account() {
   const problem = useSignal("");
   const isBusy = useSignal(false);
   const who = me.value;
-  const isOffered = who ? who.mode !== "off" : cluster.value?.leaderId === "";
+  const isOffered = who ? who.mode !== "off" : cluster.value?.isAuthenticated;
   if (!isOffered || needsSignIn.value) return null;
   if (who && who.user === undefined) {
     return (

@@ -14,6 +14,13 @@ export interface RoleChange {
   isTransfer?: boolean;
 }
 
+/** A member's last contact with the leader before that of `term`. */
+export interface Predecessor {
+  term: number;
+  name: string;
+  ageMs: number;
+}
+
 export interface MemberStatus {
   id: string;
   name: string;
@@ -29,6 +36,8 @@ export interface MemberStatus {
   /** For a learner: the cluster's margin after its promotion. */
   marginIfPromoted: number | null;
   ageMs: number | null;
+  /** Whether its last contact may be older than `ageMs`. */
+  isAgeLowerBound: boolean;
   /** Why the member stopped serving requests. */
   refusal: string | null;
   isDiskStalled: boolean | null;
@@ -43,6 +52,8 @@ export interface MemberStatus {
   release: string | null;
   upMs: number | null;
   recent: RoleChange[];
+  /** Behind a load balancer, a node of 0.17.0 may respond, which lacks it. */
+  predecessors?: Predecessor[];
 }
 
 export interface HealthIssue {
@@ -86,6 +97,8 @@ export interface ClusterStatus {
   leaderId: string;
   term: number;
   lastContactMs: number | null;
+  /** Whether the browser has sent the credentials of a user. */
+  isAuthenticated: boolean;
   isJoint: boolean;
   /** How many voters can fail, given the links that work. */
   margin: number;

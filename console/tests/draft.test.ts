@@ -46,6 +46,20 @@ test("a value is saved with the lease of the value that it replaces", async () =
   deepEqual(sent.map((body) => JSON.parse(body).then[0].put.lease), ["mine", "theirs", undefined]);
 });
 
+test("a merge keeps a time to live that the other client has added, and an overwrite does not", async () => {
+  const sent = changes();
+  for (const item of [base, textItem("1")]) {
+    const draft = new Draft({ ...item, lease: undefined }, () => undefined);
+    draft.text.value = "2";
+    draft.theirs.value = { ...item, lease: "theirs", modRevision: 7 };
+    await draft.saveMerged();
+    await draft.saveOver();
+    draft.chosenExpiry.value = "never";
+    equal(draft.mergedExpiry.value, null);
+  }
+  deepEqual(sent.map((body) => JSON.parse(body).then[0].put.lease), ["theirs", undefined, "theirs", undefined]);
+});
+
 test("an earlier value is restored exactly, whatever the current type is", async () => {
   const sent = changes();
   const restored = async (now: Item, past: Item): Promise<string> => {

@@ -1,87 +1,59 @@
 import { deepEqual } from "node:assert/strict";
 import { test } from "node:test";
 
-import { lastElection, sinceFirst } from "../src/raft/story.ts";
-import type { MemberStatus } from "../src/status.ts";
+import { elections, sinceStart } from "../src/raft/story.ts";
+import type { MemberStatus, Predecessor } from "../src/status.ts";
 
-test("the old leader's failure is listed first, although it is measured from the election", () => {
-  const members = (ageMs: number) =>
-    [
-      { name: "a", answers: false, ageMs, recent: [] },
-      {
-        name: "b",
-        answers: true,
-        recent: [
-          { state: "leader", term: 2, ageMs: 60_000 },
-          { state: "pre-candidate", term: 1, ageMs: 60_010 },
-        ],
-      },
-    ] as unknown as MemberStatus[];
-  const order = (ageMs: number) => lastElection(members(ageMs)).map((step) => step.member);
-  deepEqual(order(59_990), ["a", "b", "b"]);
-  deepEqual(order(30_000), ["b", "b"], "it was healthy when the election finished");
+type Recorded = [state: string, term: number, ageMs: number, isTransfer?: boolean];
+
+function member(name: string, recent: Recorded[], ...predecessors: Predecessor[]): MemberStatus {
+  return { name, recent: recent.map(([state, term, ageMs, isTransfer]) => ({ state, term, ageMs, isTransfer })), predecessors } as MemberStatus;
+}
+
+function lastSteps(...members: MemberStatus[]): string[] {
+  const last = elections(members)[0]!;
+  return last.steps.map((step) => `${sinceStart(last, step)}: ${step.member} ${step.text.split(" ")[0]}`);
+}
+
+const CAMPAIGN: Recorded[] = [["leader", 2, 60_000], ["candidate", 2, 60_010], ["pre-candidate", 1, 60_020]];
+const LOST = { term: 2, name: "a", ageMs: 60_604 };
+
+test("a failover keeps its steps, whatever becomes of the failed leader", () => {
+  const winner = member("b", [...CAMPAIGN, ["follower", 0, 900_000]], LOST);
+  const led: Recorded[] = [["leader", 1, 800_000], ["follower", 0, 900_000]];
+  const down = { ...member("a", led), answers: false, ageMs: 60_600 };
+  const restarted = member("a", [["follower", 1, 59_000]]);
+  const continued = member("a", [["follower", 2, 5000], ...led], { term: 2, name: "a", ageMs: 5000 });
+  for (const failed of [down, restarted, continued]) {
+    deepEqual(lastSteps(failed, winner), ["0 ms: b last", "584 ms: b timed", "594 ms: b started", "604 ms: b won"]);
+  }
 });
 
-test("a short-lived leader stops responding after it was elected", () => {
-  const members = [
-    { name: "a", answers: false, ageMs: 4000, recent: [{ state: "leader", term: 2, ageMs: 8000 }] },
-    {
-      name: "b",
-      answers: true,
-      recent: [
-        { state: "leader", term: 3, ageMs: 4000 },
-        { state: "candidate", term: 3, ageMs: 4010 },
-        { state: "follower", term: 2, ageMs: 7990 },
-        { state: "follower", term: 0, ageMs: 600_000 },
-      ],
-    },
-  ] as unknown as MemberStatus[];
-  deepEqual(
-    lastElection(members).map((step) => `${step.member} ${step.text.split(" ")[0]}`),
-    ["a won", "b became", "a stopped", "b started", "b won"],
-  );
+test("an outage keeps its length if a restarted member wins", () => {
+  const winner = member("b", [...CAMPAIGN, ["follower", 1, 60_900]]);
+  const survivor = member("c", [["follower", 0, 900_000]], { ...LOST, ageMs: 115_000 });
+  deepEqual(lastSteps(winner, survivor).slice(0, 2), ["0 ms: c last", "54.10 s: b started."]);
+  deepEqual(elections([winner, survivor])[0]!.durationMs, 55_000);
 });
 
-test("no step is listed before its cause, although ages are rounded and reports are late", () => {
-  const member = (name: string, ...recent: [string, number, number][]) => ({
-    name,
-    answers: true,
-    recent: recent.map(([state, term, ageMs]) => ({ state, term, ageMs })),
-  });
+test("each transfer is an election, and no failure is a step of it", () => {
   const members = [
-    member("a", ["follower", 2, 4030], ["pre-candidate", 1, 4040]),
-    member("b", ["leader", 2, 4000], ["candidate", 2, 4010], ["pre-candidate", 1, 4010]),
-    member("c", ["follower", 2, 4005], ["candidate", 2, 4008]),
-  ] as MemberStatus[];
-  deepEqual(
-    lastElection(members).map(({ member, text, ageMs }) => `${ageMs} ${member} ${text.split(" ")[0]}`),
-    ["4040 a timed", "4010 b timed", "4010 b started", "4010 a became", "4008 c started", "4000 b won", "4000 c became"],
-  );
+    member("a", [["leader", 3, 1000], ["candidate", 3, 1130, true], ["follower", 2, 8100]], { term: 3, name: "b", ageMs: 1200 }),
+    member("b", [["follower", 3, 1100], ["leader", 2, 8000], ["candidate", 2, 8120, true], ["follower", 0, 900_000]]),
+    { ...member("c", []), answers: false, ageMs: 1100 },
+  ];
+  deepEqual(elections(members).map(({ winner, durationMs, loss }) => [winner, durationMs, loss]), [["a", 130, undefined], ["b", 120, undefined]]);
+  deepEqual(lastSteps(...members), ["0 ms: a was", "30 ms: b became", "130 ms: a won"]);
 });
 
-test("an election runs from the leader's failure to the last follower", () => {
+test("no step is listed before its cause, although reports are late", () => {
   const members = [
-    { name: "a", answers: false, ageMs: 6000, recent: [{ state: "leader", term: 1, ageMs: 600_000 }] },
-    {
-      name: "b",
-      answers: true,
-      ageMs: 0,
-      recent: [
-        { state: "leader", term: 2, ageMs: 4000 },
-        { state: "candidate", term: 2, ageMs: 4010 },
-        { state: "pre-candidate", term: 1, ageMs: 4020 },
-        { state: "follower", term: 1, ageMs: 600_000 },
-      ],
-    },
-  ] as MemberStatus[];
-  const steps = lastElection(members);
-  deepEqual(
-    steps.map((step) => [step.member, sinceFirst(steps, step)]),
-    [
-      ["a", "0 ms"],
-      ["b", "1.98 s"],
-      ["b", "1.99 s"],
-      ["b", "2.00 s"],
-    ],
-  );
+    member("a", [["follower", 2, 4030], ["pre-candidate", 1, 4040], ["follower", 0, 9000]]),
+    member("b", [["leader", 2, 4000], ["candidate", 2, 4010], ["pre-candidate", 1, 4010]], { ...LOST, ageMs: 4100 }),
+    member("c", [["follower", 2, 4005], ["candidate", 2, 4008]]),
+  ];
+  deepEqual(lastSteps(...members).slice(1), [
+    ...["60 ms: a timed", "90 ms: b timed", "90 ms: b started", "90 ms: a became"],
+    ...["92 ms: c started", "100 ms: b won", "100 ms: c became"],
+  ]);
 });

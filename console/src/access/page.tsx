@@ -8,7 +8,7 @@ import { json } from "../api.ts";
 import { count, duration, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { route } from "../route.ts";
-import { isAdmin, me } from "../session.ts";
+import { isAdmin, loadUser, me } from "../session.ts";
 import { disabledReason, isLive } from "../status.ts";
 import { Tabs } from "../tabs.tsx";
 import { failure } from "../texts.ts";
@@ -39,6 +39,12 @@ async function load(own: string | undefined): Promise<Listing> {
   const [user, list] = await Promise.all([json<User>("GET", pathOf("users", own)), tokens]);
   const roles = await Promise.all(user.roles.map((name) => json<Role>("GET", pathOf("roles", name))));
   return { users: [user], roles, tokens: list.tokens };
+}
+
+/** Return whether the signed-in user's roles have changed since the session read them. */
+function hasOtherRoles({ users }: Listing): boolean {
+  const listed = users.find(({ name }) => name === me.peek()?.user);
+  return !!listed && listed.roles.join() !== me.peek()!.roles.join();
 }
 
 interface Row {
@@ -182,6 +188,7 @@ export function AccessPage() {
         const found = await load(own);
         if (!isCurrent) return;
         listing.value = found;
+        if (hasOtherRoles(found)) void loadUser();
         problem.value = "";
       } catch (error) {
         if (!isCurrent) return;

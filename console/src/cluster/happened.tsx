@@ -1,6 +1,7 @@
-/** A list of recent events, merged from the role changes that each member reports. */
+/** A list of recent events, merged from what each member has recorded. */
 
 import { clock } from "../format.ts";
+import { elections } from "../raft/story.ts";
 import { type MemberStatus, nameOf, startOf } from "../status.ts";
 
 const SHOWN = 8;
@@ -32,18 +33,16 @@ export function events(members: MemberStatus[], receivedAt: number): Event[] {
   const add = (id: string, ageMs: number, text: string): void => {
     found.push({ id, at: time(id, receivedAt - ageMs), text });
   };
+  for (const { term, winner, isTransfer, ageMs, loss } of elections(members)) {
+    add(`leader ${term}`, ageMs, `${winner} became leader${isTransfer ? " by a transfer" : ""}, term ${term}`);
+    if (loss) add(`loss ${term}`, loss.ageMs, `${loss.member} ${loss.text}`);
+  }
   for (const member of members) {
     if (member.answers === false && !member.refusal && member.ageMs !== null) {
-      add(`${member.id} silent`, member.ageMs, `${nameOf(member)} is not responding`);
+      add(`${member.id} silent`, member.ageMs, `${nameOf(member)} is not responding${member.isAgeLowerBound ? ", since then or earlier" : ""}`);
     }
-    for (const change of member.recent) {
-      const id = `${member.id} ${change.state} ${change.term}`;
-      if (change.state === "leader") {
-        const isTransfer = member.recent.some((other) => other.isTransfer && other.term === change.term);
-        add(id, change.ageMs, `${nameOf(member)} became leader${isTransfer ? " by a transfer" : ""}, term ${change.term}`);
-      } else if (change.state === "candidate" && !hasWon(member, change.term)) {
-        add(id, change.ageMs, `${nameOf(member)} started an election, term ${change.term}`);
-      }
+    for (const { state, term, ageMs } of member.recent) {
+      if (state === "candidate" && !hasWon(member, term)) add(`${member.id} candidate ${term}`, ageMs, `${nameOf(member)} started an election, term ${term}`);
     }
     const start = startOf(member);
     if (start) add(`${member.id} started`, start.ageMs, `${nameOf(member)} started`);

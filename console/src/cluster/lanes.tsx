@@ -5,7 +5,8 @@
  */
 
 import { duration } from "../format.ts";
-import { type MemberStatus, nameOf, type State } from "../status.ts";
+import type { Election } from "../raft/story.ts";
+import { type MemberStatus, nameOf, type RoleChange, type State } from "../status.ts";
 import { silence } from "../texts.ts";
 
 export const WINDOW_MS = 180_000;
@@ -18,15 +19,29 @@ export interface Band {
   to: number;
 }
 
+type Change = Pick<RoleChange, "term" | "ageMs"> & { state: Band["kind"] };
+
+/** A leader that hangs still takes itself for the leader, so its band ends where the others lost it. */
+function changesOf(member: MemberStatus, elections: Election[]): Change[] {
+  return member.recent.flatMap((change, index): Change[] => {
+    const endMs = member.recent[index - 1]?.ageMs ?? 0;
+    const next = elections.findLast(({ term }) => term > change.term);
+    const loss = change.state === "leader" && next?.loss?.leader === nameOf(member) ? next.loss : undefined;
+    return loss && endMs < next!.ageMs && loss.ageMs < change.ageMs ? [{ state: "silent", term: 0, ageMs: loss.ageMs }, change] : [change];
+  });
+}
+
 /** Return the bands of a member's lane, oldest first. Periods without data have no band. */
-export function bands(member: MemberStatus, windowMs = WINDOW_MS): Band[] {
+export function bands(member: MemberStatus, elections: Election[], windowMs = WINDOW_MS): Band[] {
   const silentFor = member.answers === false ? (member.ageMs ?? windowMs) : 0;
   const found: Band[] = silentFor > 0 ? [{ kind: "silent", term: 0, from: Math.min(silentFor, windowMs), to: 0 }] : [];
   let to = silentFor;
-  for (const change of member.recent) {
+  for (const change of changesOf(member, elections)) {
     if (to >= windowMs) break;
     const from = Math.min(change.ageMs, windowMs);
-    if (from > to) found.push({ kind: change.state, term: change.term, from, to });
+    const later = found.at(-1);
+    if (from > to && change.state === "silent" && later?.kind === "silent") later.from = from;
+    else if (from > to) found.push({ kind: change.state, term: change.term, from, to });
     to = Math.max(to, change.ageMs);
   }
   return found.reverse();
@@ -44,11 +59,13 @@ function describe(band: Band, member: MemberStatus): string {
   const what = band.kind === "silent" ? silence(member) : WORDS[band.kind];
   const term = band.kind === "leader" ? ` in term ${band.term}` : "";
   const until = band.to < 1000 ? "until now" : `until ${duration(band.to)} ago`;
-  return `${what}${term} from ${duration(band.from)} ago ${until}`;
+  const bound = band.kind === "silent" && member.isAgeLowerBound ? "at least " : "";
+  return `${what}${term} from ${bound}${duration(band.from)} ago ${until}`;
 }
 
 interface Properties {
   member: MemberStatus;
+  elections: Election[];
   windowMs?: number;
   /** Age of the right edge of the lane, in milliseconds. */
   untilMs?: number;
@@ -59,8 +76,8 @@ function cut(band: Band, untilMs: number): Band {
   return { ...band, from: band.from - untilMs, to: Math.max(0, band.to - untilMs) };
 }
 
-export function Lane({ member, windowMs = WINDOW_MS, untilMs = 0 }: Properties) {
-  const all = bands(member, windowMs + untilMs)
+export function Lane({ member, elections, windowMs = WINDOW_MS, untilMs = 0 }: Properties) {
+  const all = bands(member, elections, windowMs + untilMs)
     .map((band) => cut(band, untilMs))
     .filter((band) => band.from > 0);
   const spoken = all.filter((band) => band.kind === "leader" || band.kind === "silent").map((band) => describe(band, member));

@@ -5,6 +5,7 @@ import type { ComponentChildren } from "preact";
 
 import { bytes, clock, count, duration, milliseconds, plural } from "../format.ts";
 import { Icon, type IconName } from "../icons.tsx";
+import { type Election, elections } from "../raft/story.ts";
 import { runbookAddress } from "../runbook.tsx";
 import { mayBackUp, mayOperate } from "../session.ts";
 import {
@@ -111,7 +112,8 @@ function standing(member: MemberStatus): string {
   if (member.refusal) return "not serving";
   if (member.isCutOff) return "cut off from the leader";
   if (member.answers === false) {
-    return member.ageMs === null ? "never reached" : `not responding for ${duration(member.ageMs)}`;
+    if (member.ageMs === null) return "never reached";
+    return `not responding for ${member.isAgeLowerBound ? "at least " : ""}${duration(member.ageMs)}`;
   }
   const role = member.role === "learner" ? "learner" : member.state === "unknown" ? member.role : member.state;
   return `${role} · ${member.address}`;
@@ -120,7 +122,7 @@ function standing(member: MemberStatus): string {
 const orDash = <T,>(value: T | null | undefined, shown: (value: T) => string): string =>
   value === null || value === undefined ? "–" : shown(value);
 
-function MemberRow({ member, onOpen }: { member: MemberStatus; onOpen: () => void }) {
+function MemberRow({ member, held, onOpen }: { member: MemberStatus; held: Election[]; onOpen: () => void }) {
   const isSilent = member.answers === false;
   const known = <T,>(value: T | null): T | null => (isSilent ? null : value);
   return (
@@ -135,7 +137,7 @@ function MemberRow({ member, onOpen }: { member: MemberStatus; onOpen: () => voi
         </span>
       </th>
       <td class="history">
-        <Lane member={member} />
+        <Lane member={member} elections={held} />
       </td>
       <td data-label="index">{orDash(known(member.lastIndex), String)}</td>
       <td data-label="lag">{orDash(known(member.lag), count)}</td>
@@ -161,6 +163,7 @@ function Members({ members }: { members: MemberStatus[] }) {
 }
 
 function MemberTable({ members, onOpen }: { members: MemberStatus[]; onOpen: (id: string) => void }) {
+  const held = elections(members);
   return (
     <table class="card members">
       <thead>
@@ -184,7 +187,7 @@ function MemberTable({ members, onOpen }: { members: MemberStatus[]; onOpen: (id
       </thead>
       <tbody>
         {members.map((member) => (
-          <MemberRow key={member.id} member={member} onOpen={() => onOpen(member.id)} />
+          <MemberRow key={member.id} member={member} held={held} onOpen={() => onOpen(member.id)} />
         ))}
       </tbody>
     </table>

@@ -51,10 +51,15 @@ export function summary(counts: Counts): string {
 
 export const typeOf = (entry: Entry): string => (entry.bytes ? (entry.contentType ?? BYTES_TYPE) : "JSON");
 
+/** Return whether two entries have the same type and content. */
+export function hasSameValue(one: Entry, other: Entry): boolean {
+  if (typeOf(one) !== typeOf(other)) return false;
+  if (!one.bytes || !other.bytes) return one.text === other.text;
+  return one.bytes.length === other.bytes.length && one.bytes.every((byte, at) => byte === other.bytes![at]);
+}
+
 /** Return whether a write changes its key. An import can write the value that a key has. */
 export function isEffective({ before, after }: KeyChange): boolean {
   if (!before || !after) return before !== after;
-  if (typeOf(before) !== typeOf(after) || before.lease !== after.lease) return true;
-  if (!before.bytes || !after.bytes) return before.text !== after.text;
-  return before.bytes.length !== after.bytes.length || before.bytes.some((byte, at) => byte !== after.bytes![at]);
+  return before.lease !== after.lease || !hasSameValue(before, after);
 }

@@ -6,6 +6,7 @@
 import { computed, signal } from "@preact/signals";
 
 import { merge, type Merged } from "../json_text.ts";
+import { hasSameValue } from "./changes.ts";
 import { type Item, type NewValue, prepare, read, type Write } from "./item.ts";
 import { Once } from "./once.ts";
 import { Source } from "./source.ts";
@@ -58,16 +59,19 @@ export class Draft {
     () => this.origin !== this.base || this.source.isChanged() || this.expiry.value !== (this.base.lease ? "lease" : "never"),
   );
 
-  /** Whether a concurrent write has changed when the key expires, and the user's choice would undo that. */
-  readonly hasExpiryConflict = computed(() => {
+  /** When a merged value expires, or null if both sides have changed that, in different ways. */
+  readonly mergedExpiry = computed<Expiry | null>(() => {
     const theirs = this.theirs.value;
-    if (!theirs || theirs.lease === this.base.lease || this.chosenExpiry.value === null) return false;
-    return this.expiry.value !== (theirs.lease ? "lease" : "never");
+    if (!theirs || theirs.lease === this.base.lease) return this.expiry.value;
+    const theirExpiry = theirs.lease ? "lease" : "never";
+    const isEdited = this.chosenExpiry.value !== null || (!!this.base.lease && !this.origin.lease);
+    return isEdited && this.expiry.value !== theirExpiry ? null : theirExpiry;
   });
 
-  /** The result of merging the edit with the concurrent write, if both are JSON. */
+  /** The result of merging the edit with the concurrent write, if both are JSON or that has kept the value. */
   readonly merged = computed<Merged | null>(() => {
     const theirs = this.theirs.value;
+    if (theirs && hasSameValue(this.base, theirs)) return { text: this.text.value, conflicts: [] };
     if (!theirs || this.source.kind.value !== "json" || this.base.bytes || theirs.bytes) return null;
     try {
       return merge(this.base.text!, this.text.value, theirs.text!);
@@ -87,12 +91,17 @@ export class Draft {
 
   /** Save, if the key has not changed since editing started. */
   save(): Promise<void> {
-    return this.replace(this.text.peek(), this.base.modRevision);
+    return this.replace(this.text.peek(), this.expiry.peek(), this.base.modRevision);
   }
 
   /** Overwrite the concurrent write that was shown, unless the key has changed again. */
-  saveOver(text = this.text.peek()): Promise<void> {
-    return this.replace(text, this.theirs.peek()?.modRevision ?? 0);
+  saveOver(): Promise<void> {
+    return this.replace(this.text.peek(), this.expiry.peek(), this.theirs.peek()?.modRevision ?? 0);
+  }
+
+  /** Save both changes, which must not conflict, unless the key has changed again. */
+  saveMerged(): Promise<void> {
+    return this.replace(this.merged.peek()!.text!, this.mergedExpiry.peek()!, this.theirs.peek()!.modRevision);
   }
 
   /** Create the key again, unless another client has. */
@@ -100,8 +109,7 @@ export class Draft {
     return this.put(this.text.peek(), 0, { ttlSeconds });
   }
 
-  private async replace(text: string, seen: number): Promise<void> {
-    const expiry = this.expiry.peek();
+  private async replace(text: string, expiry: Expiry, seen: number): Promise<void> {
     if (expiry !== "ttl") return this.put(text, seen, { lease: expiry === "lease" ? this.currentLease.peek() : undefined });
     const ttlSeconds = ttlOf(this.ttl.peek() ?? "");
     if (ttlSeconds) return this.put(text, seen, { ttlSeconds });

@@ -13,6 +13,7 @@ import { UNSAVED, useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { isLive, disabledReason } from "../status.ts";
+import { hasSameValue } from "./changes.ts";
 import type { Draft, Expiry } from "./draft.ts";
 import type { Item } from "./item.ts";
 import type { Stamp } from "./past.ts";
@@ -73,24 +74,26 @@ function Deleted({ draft, lease, onDiscard }: Properties) {
 }
 
 /** Describe a concurrent write that has changed the key's lease. */
-function expiryChange(base: Item, theirs: Item): string {
-  if (!theirs.lease) return "They have also made it permanent. To keep that, choose never under Expires.";
-  return `They have also ${base.lease ? "given it another lease" : "made it expire"}. To keep that, choose its lease under Expires.`;
+function expiryChange(base: Item, theirs: Item, canMerge: boolean): string {
+  const change = !theirs.lease ? "made it permanent" : base.lease ? "given it another lease" : "made it expire";
+  const choice = `choose ${theirs.lease ? "its lease" : "never"} under Expires`;
+  return `They have ${change}. ${canMerge ? "Merging keeps that." : `To keep that, ${choice}.`}`;
 }
 
 function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { theirs: Item }) {
   const merged = draft.merged.value;
   const isBusy = draft.once.isBusy.value || !isLive.value;
-  const hasExpiryConflict = draft.hasExpiryConflict.value;
+  const hasExpiryConflict = draft.mergedExpiry.value === null;
+  const isValueKept = hasSameValue(draft.base, theirs);
   const both = hasExpiryConflict ? undefined : merged?.text;
   return (
     <Conflict>
       <p>
-        <strong>Another client changed this key while you were editing.</strong> Your edit is still here and has not been saved. Their
-        change:
+        <strong>Another client changed this key while you were editing.</strong> Your edit is still here and has not been saved.{" "}
+        {isValueKept ? "They have kept its value." : "Their change:"}
       </p>
-      <Differences before={draft.base.text ?? null} after={theirs.text ?? null} />
-      {theirs.lease !== draft.base.lease && <p>{expiryChange(draft.base, theirs)}</p>}
+      {!isValueKept && <Differences before={draft.base.text ?? null} after={theirs.text ?? null} />}
+      {theirs.lease !== draft.base.lease && <p>{expiryChange(draft.base, theirs, both !== undefined)}</p>}
       {hasExpiryConflict && <p>You both changed when it expires.</p>}
       {both !== undefined && <p>It does not conflict with your edit.</p>}
       {merged && merged.text === undefined && (
@@ -101,7 +104,7 @@ function Changed({ draft, theirs, onDiscard }: Omit<Properties, "lease"> & { the
       )}
       <div class="buttons">
         {both !== undefined && (
-          <button type="button" class="main" disabled={isBusy} onClick={() => void draft.saveOver(both)}>
+          <button type="button" class="main" disabled={isBusy} onClick={() => void draft.saveMerged()}>
             Merge and save
           </button>
         )}

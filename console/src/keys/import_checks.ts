@@ -66,11 +66,7 @@ export async function checkRoom(batches: KeyChange[][], signal: AbortSignal): Pr
   let cursor = "";
   for (const page of pagesOf(batches)) {
     const body = JSON.stringify({ transactions: page.map(sizesOf), cursor });
-    const checked = await json<{ problem: string; cursor: string }>("POST", "quotas/check", { body, signal }).catch((error: unknown) => {
-      if (error instanceof HttpError && error.kind === "unknown-route") return null; // A node of 0.16.0 checks only the writes themselves.
-      throw error;
-    });
-    if (!checked) return;
+    const checked = await json<{ problem: string; cursor: string }>("POST", "quotas/check", { body, signal });
     if (checked.problem) throw new PreviewError(`Not enough space: ${checked.problem}. Nothing was changed.`);
     cursor = checked.cursor;
   }

@@ -21,7 +21,7 @@ const countsIn = ({ items }: Page): Counts => countsOf(items.filter(isWritten).m
 
 function reasonOf(item: RevertedKey): string {
   if (item.reason) return REASONS[item.reason];
-  return isLost(item) ? "it cannot be restored, because its lease has ended" : `changed since ${authorOf(item)}`;
+  return isLost(item) ? "it cannot be restored, because its lease has ended" : `changed later ${authorOf(item)}`;
 }
 
 const keptOf = (item: RevertedKey): Kept => ({ key: item.key, reason: reasonOf(item), isLost: item.action === "leaseEnded" });

@@ -238,7 +238,7 @@ export function LocksPage() {
       <Problem text={all.problem.value} />
       <Claims all={all} page={page} />
       {mayRead() && <Leases all={all} />}
-      {releasing && <Release holder={releasing.holder} one={listed ?? releasing.one} onClose={close} />}
+      {releasing && <Release {...releasing} now={listed ?? (page.cursor ? undefined : null)} onClose={close} />}
       {all.revoking.value && <RevokeLease lease={all.revoking.value} onClose={close} />}
     </>
   );

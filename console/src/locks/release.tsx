@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { json, messageHeader, newId } from "../api.ts";
-import { FormDialog } from "../dialog.tsx";
+import { Dialog, FormDialog } from "../dialog.tsx";
 import { count, plural, visible, visibleValue } from "../format.ts";
 import { useOnce } from "../keys/once.ts";
 import { MessageField } from "../message.tsx";
@@ -21,8 +21,14 @@ export interface Held {
   holder: Claim;
 }
 
+interface ReleaseProperties extends Held {
+  /** What the page lists under its name now: null if nothing is held, undefined if that is unknown. */
+  now: Claimed | null | undefined;
+  onClose: () => void;
+}
+
 /** The node releases only the acquisition with the token that is shown, however long the dialog was open. */
-export function Release({ one: { kind, name, waiters }, holder, onClose }: Held & { onClose: () => void }) {
+export function Release({ one: { kind, name }, holder, now, onClose }: ReleaseProperties) {
   const once = useOnce();
   const message = useSignal("");
   const release = async (): Promise<void> => {
@@ -31,7 +37,26 @@ export function Release({ one: { kind, name, waiters }, holder, onClose }: Held 
     const headers = { "Idempotency-Key": newId(), ...messageHeader(message.value) };
     if (await once.until(() => json("DELETE", "holders", { query, headers }))) onClose();
   };
-  const [next] = waiters;
+  const isHeld = now?.holders.some(({ lease, token }) => lease === holder.lease && token === holder.token);
+  const hasEnded = now !== undefined && !isHeld;
+  const next = now?.waiters[0];
+  const held = (
+    <>
+      <bdi class="mono">{visible(name)}</bdi> {isHeld ? "is" : "was"} held by <bdi class="mono">{identity(holder)}</bdi> with token {holder.token}.
+    </>
+  );
+  if (hasEnded && !once.isBusy.value) {
+    return (
+      <Dialog title={`Release this ${kind}?`} onClose={onClose}>
+        <p role="status">{held} That acquisition has ended, so there is nothing to release.</p>
+        <div class="buttons">
+          <button type="button" onClick={onClose}>
+            Close
+          </button>
+        </div>
+      </Dialog>
+    );
+  }
   return (
     <FormDialog
       title={`Release this ${kind}?`}
@@ -43,8 +68,7 @@ export function Release({ one: { kind, name, waiters }, holder, onClose }: Held 
       onSubmit={() => void release()}
     >
       <p>
-        <bdi class="mono">{visible(name)}</bdi> is held by <bdi class="mono">{identity(holder)}</bdi> with token {holder.token}.{" "}
-        {next ? <>It passes to <bdi class="mono">{identity(next)}</bdi>.</> : "No client is waiting for it."}
+        {held} {isHeld && (next ? <>It passes to <bdi class="mono">{identity(next)}</bdi>.</> : "No client is waiting for it.")}
       </p>
       <p>
         The lease <bdi class="mono">{visible(holder.lease)}</bdi> and its other keys stay.

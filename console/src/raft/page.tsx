@@ -1,6 +1,6 @@
-/** The Raft page: replication progress, the last election and the log. */
+/** The Raft page: replication progress, the last elections and the log. */
 
-import { count } from "../format.ts";
+import { count, duration } from "../format.ts";
 import { Icon } from "../icons.tsx";
 import { isRoot } from "../session.ts";
 import { cluster, type ClusterStatus, type MemberStatus, nameOf } from "../status.ts";
@@ -8,9 +8,10 @@ import { selectedTab, Tabs } from "../tabs.tsx";
 import { silence } from "../texts.ts";
 import { Lane } from "../cluster/lanes.tsx";
 import { Log } from "./log.tsx";
-import { lastElection, sinceFirst } from "./story.ts";
+import { elapsed, type Election, elections, sinceStart } from "./story.ts";
 
 const SHOWN = 40;
+const ELECTIONS_SHOWN = 5;
 const WINDOW_MS = 10_000;
 
 const TABS = [
@@ -71,33 +72,52 @@ function Replication({ status }: { status: ClusterStatus }) {
   );
 }
 
-function Elections({ status }: { status: ClusterStatus }) {
-  const steps = lastElection(status.members);
-  if (!steps.length) return <p class="empty">No recent elections.</p>;
-  const until = Math.max(0, steps.at(-1)!.ageMs - WINDOW_MS / 2);
+function Story({ election, isOpen }: { election: Election; isOpen: boolean }) {
+  const { term, winner, isTransfer, ageMs, durationMs, steps } = election;
   return (
-    <>
-      <ol class="strips">
-        {status.members.map((member) => (
-          <li key={member.id}>
-            <b>{nameOf(member)}</b>
-            <Lane member={member} windowMs={WINDOW_MS} untilMs={until} />
-          </li>
-        ))}
-      </ol>
-      <p class="key-to">
-        Ten seconds around the last election. <span class="votes" /> candidate <span class="led" /> leader
-      </p>
+    <details class="election" open={isOpen}>
+      <summary>
+        <b>
+          Term {term}: {winner} {isTransfer ? "took over by a transfer in" : "was elected after"} {elapsed(durationMs)}
+        </b>{" "}
+        <span class="muted">{duration(ageMs)} ago</span>
+      </summary>
       <ol class="steps">
-        {steps.map((step) => (
-          <li key={`${step.member} ${step.text}`}>
-            <time>{sinceFirst(steps, step)}</time>
+        {steps.map((step, index) => (
+          <li key={index}>
+            <time>{sinceStart(election, step)}</time>
             <span>
               <b>{step.member}</b> {step.text}
             </span>
           </li>
         ))}
       </ol>
+    </details>
+  );
+}
+
+function Elections({ status: { members } }: { status: ClusterStatus }) {
+  const all = elections(members);
+  const [last] = all;
+  if (!last) return <p class="empty">No recent elections.</p>;
+  const windowMs = Math.max(WINDOW_MS, 2 * last.durationMs);
+  const untilMs = Math.max(0, last.ageMs - (windowMs - last.durationMs) / 2);
+  return (
+    <>
+      <ol class="strips">
+        {members.map((member) => (
+          <li key={member.id}>
+            <b>{nameOf(member)}</b>
+            <Lane member={member} elections={all} windowMs={windowMs} untilMs={untilMs} />
+          </li>
+        ))}
+      </ol>
+      <p class="key-to">
+        {duration(windowMs)} around the last election. <span class="votes" /> candidate <span class="led" /> leader
+      </p>
+      {all.slice(0, ELECTIONS_SHOWN).map((election) => (
+        <Story key={election.term} election={election} isOpen={election === last} />
+      ))}
     </>
   );
 }

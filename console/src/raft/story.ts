@@ -1,4 +1,8 @@
-/** Reconstructs the last election, step by step, from the role changes that members report. */
+/**
+ * Lists elections step by step, from what members recorded when it happened. An election starts with
+ * a transfer or with the last contact with the previous leader, and ends when it is won. Nothing here
+ * depends on a member's present state, so later events do not change it.
+ */
 
 import { type MemberStatus, nameOf, type RoleChange, startOf } from "../status.ts";
 
@@ -9,51 +13,69 @@ export interface Step {
   text: string;
 }
 
-interface Change {
-  state: string;
-  term: number;
-  ageMs: number;
-  isTransfer?: boolean;
-  isStart?: boolean;
+/** The last contact of `member` with the leader before an election. */
+export interface Loss extends Step {
+  leader: string;
 }
 
+export interface Election {
+  term: number;
+  winner: string;
+  isTransfer: boolean;
+  /** Milliseconds since it was won. */
+  ageMs: number;
+  durationMs: number;
+  /** Missing for a transfer, and if no member has recorded one. */
+  loss: Loss | undefined;
+  /** Oldest first. */
+  steps: Step[];
+}
+
+type Change = RoleChange & Step;
+
 const TEXTS: Record<string, (term: number) => string> = {
-  "pre-candidate": () =>
-    "timed out waiting for a leader and started a pre-vote, which does not change the term.",
+  "pre-candidate": () => "timed out waiting for a leader and started a pre-vote, which does not change the term.",
   candidate: (term) => `started an election for term ${term}, voted for itself and requested votes from the others.`,
   leader: (term) => `won a majority of votes and became the only leader of term ${term}.`,
   follower: (term) => `became a follower in term ${term}.`,
-  silent: () => "stopped responding.",
 };
 
-function textOf({ state, term, isTransfer, isStart }: Change): string {
-  if (isStart) return "started.";
-  if (isTransfer) return `was asked by the leader to take over (a transfer), and started an election for term ${term} at once.`;
-  return TEXTS[state]?.(term) ?? "";
+function textOf(member: MemberStatus, change: RoleChange): string {
+  if (change === startOf(member)) return "started.";
+  if (change.isTransfer) return `was asked by the leader to take over, and started an election for term ${change.term} at once.`;
+  return TEXTS[change.state]?.(change.term) ?? "";
 }
 
-/** A new leader measures the silence of members other than its predecessor only from its own election. */
-const COUNTED_LATE_MS = 1000;
+/** Return the winner's record. If it has none, as after a restart, return the latest of another member. */
+function lossBefore(members: MemberStatus[], winner: MemberStatus, won: RoleChange): Loss | undefined {
+  const recordsOf = (member: MemberStatus): Loss[] =>
+    (member.predecessors ?? [])
+      .filter(({ term, ageMs }) => term === won.term && ageMs >= won.ageMs)
+      .map(({ name, ageMs }) => {
+        const text = name === nameOf(member) ? "stepped down as the leader" : `last heard from the leader ${name}`;
+        return { ageMs, member: nameOf(member), leader: name, text };
+      });
+  return recordsOf(winner)[0] ?? members.flatMap(recordsOf).sort((a, b) => a.ageMs - b.ageMs)[0];
+}
 
-/** Return how long ago the winner's election timeout first expired. */
-function firstTimeoutAge(members: MemberStatus[], won: RoleChange): number {
-  const recent = members.find((member) => member.recent.includes(won))!.recent;
+/** Return the winner's changes before its win, newest first, as long as it was campaigning. */
+function campaignOf({ recent }: MemberStatus, won: RoleChange): RoleChange[] {
   const before = recent.slice(recent.indexOf(won) + 1);
   const end = before.findIndex((change) => !change.state.endsWith("candidate"));
-  return (end < 0 ? before : before.slice(0, end)).at(-1)?.ageMs ?? won.ageMs;
+  return end < 0 ? before : before.slice(0, end);
 }
 
 const stageOf = ({ state }: Change): number => (state === "candidate" ? 0 : state === "leader" ? 1 : 2);
 
 /**
- * Sort changes, of which each member's are given oldest first. Ages are rounded, and lack the delay
- * of their member's report, so an effect can seem older than its cause. It then gets the cause's age.
+ * Sort changes, of which each member's are given oldest first. Ages lack the delay of their member's
+ * report, so an effect can seem older than its cause. It then gets the cause's age.
  */
-function inCausalOrder<T extends Change & { member: string }>(changes: T[]): T[] {
-  const placed: T[] = [];
-  for (const change of [...changes].sort((a, b) => a.term - b.term || stageOf(a) - stageOf(b))) {
+function inCausalOrder(changes: Change[]): Change[] {
+  const placed: Change[] = [];
+  for (const change of changes.toSorted((a, b) => a.term - b.term || stageOf(a) - stageOf(b))) {
     const own = placed.filter(({ member }) => member === change.member);
-    const ofTerm = (state: string): T[] => placed.filter((other) => other.term === change.term && other.state === state);
+    const ofTerm = (state: string): Change[] => placed.filter((other) => other.term === change.term && other.state === state);
     const candidates = ofTerm("candidate");
     const ages = [change, ...own].map(({ ageMs }) => ageMs);
     // A term starts with its first candidate, and a candidate gives up because another has won.
@@ -64,36 +86,30 @@ function inCausalOrder<T extends Change & { member: string }>(changes: T[]): T[]
   return placed.sort((a, b) => b.ageMs - a.ageMs);
 }
 
-/**
- * Return the steps of the last election, oldest first, from the first timeout to the last new
- * follower.
- */
-export function lastElection(members: MemberStatus[]): Step[] {
-  const won = members
-    .flatMap((member) => member.recent.filter((change) => change.state === "leader"))
-    .sort((a, b) => a.ageMs - b.ageMs)[0];
-  if (!won) return [];
-  const isPart = (change: RoleChange): boolean =>
-    change.ageMs <= won.ageMs + 10_000 && (change.ageMs >= won.ageMs - 5000 || change.term > won.term);
-  const startAge = firstTimeoutAge(members, won);
-  const silenceOf = ({ answers, ageMs, recent: [last] }: MemberStatus): Change[] => {
-    if (answers !== false || ageMs === null || ageMs > won.ageMs + 10_000 || ageMs < won.ageMs - COUNTED_LATE_MS) return [];
-    return [{ state: "silent", term: last?.term ?? 0, ageMs: Math.max(ageMs, startAge) }];
-  };
-  // A failure is listed before the timeout that it causes, although both may have the same age.
-  const silentFirst = [...members].sort((a, b) => Number(b.answers === false) - Number(a.answers === false));
-  const changes = silentFirst.flatMap((member) =>
-    [...member.recent.filter(isPart).reverse(), ...silenceOf(member)].map((change) => ({
-      ...change,
-      member: nameOf(member),
-      isStart: change === startOf(member),
-    })),
+function electionOf(members: MemberStatus[], winner: MemberStatus, won: RoleChange): Election {
+  const campaign = campaignOf(winner, won);
+  const transfer = campaign.find(({ isTransfer, term }) => isTransfer && term === won.term);
+  const loss = transfer ? undefined : lossBefore(members, winner, won);
+  const startMs = transfer?.ageMs ?? Math.max((campaign.at(-1) ?? won).ageMs, loss?.ageMs ?? 0);
+  const isPart = ({ ageMs, term }: RoleChange): boolean => won.ageMs <= ageMs && ageMs <= startMs && term <= won.term;
+  const changes = members.flatMap((member) =>
+    member.recent
+      .filter(isPart)
+      .reverse()
+      .map((change) => ({ ...change, member: nameOf(member), text: textOf(member, change) })),
   );
-  return inCausalOrder(changes).map((change) => ({ ageMs: change.ageMs, member: change.member, text: textOf(change) }));
+  const steps = [...(loss ? [{ ...loss, text: `${loss.text}.` }] : []), ...inCausalOrder(changes)].sort((a, b) => b.ageMs - a.ageMs);
+  return { term: won.term, winner: nameOf(winner), isTransfer: !!transfer, ageMs: won.ageMs, durationMs: startMs - won.ageMs, loss, steps };
 }
 
-/** Format the time since the first step. It uses ages, because the members' clocks may differ. */
-export function sinceFirst(steps: Step[], step: Step): string {
-  const ms = steps[0]!.ageMs - step.ageMs;
-  return ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(2)} s`;
+/** Return the elections that their winners still report, newest first. */
+export function elections(members: MemberStatus[]): Election[] {
+  return members
+    .flatMap((member) => member.recent.filter(({ state }) => state === "leader").map((won) => electionOf(members, member, won)))
+    .sort((a, b) => b.term - a.term);
 }
+
+export const elapsed = (ms: number): string => (ms < 1000 ? `${ms} ms` : `${(ms / 1000).toFixed(2)} s`);
+
+/** Format the time from the start of an election to one of its steps. */
+export const sinceStart = ({ ageMs, durationMs }: Election, step: Step): string => elapsed(ageMs + durationMs - step.ageMs);

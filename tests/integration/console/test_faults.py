@@ -85,6 +85,8 @@ def test_without_a_leader_reads_continue_and_are_marked_stale(
     page.sees("stale")
     page.save_downloads(tmp_path)
     page.open("cluster")
+    page.sees("No leader")
+    assert "Sign out" not in page.text
     page.click("Download a backup")
     page.wait("the backup", lambda: [*tmp_path.glob("*.snapshot")])
     page.sees("the backup may lack the newest writes")

@@ -176,8 +176,8 @@ def test_a_stuck_lock_is_released_from_its_row(page: ConsolePage, store: httpx.C
     page.sees('stuck is held by "web-2"')
     store.delete("/locks/stuck", params={"lease": waiter["lease"]}).raise_for_status()
     store.post("/locks/stuck", json={"lease": waiter["lease"]}).raise_for_status()
-    page.click("Release")
-    page.sees("has already ended, so nothing was released")
+    page.sees('stuck was held by "web-2"', "has ended, so there is nothing to release")
+    assert [button.text for button in page.all("dialog button")] == ["Close"]
     assert store.get("/locks/stuck").json()["holder"]["lease"] == waiter["lease"]
     store.delete(f"/leases/{waiter['lease']}").raise_for_status()
 

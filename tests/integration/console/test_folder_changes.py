@@ -188,7 +188,7 @@ def test_an_undo_keeps_other_clients_writes_and_covers_an_unknown_outcome(
     store.delete(f"/leases/{lease}").raise_for_status()
     page.click("Undo…")
     kept = (
-        "kept\nunknown/0\nchanged since by an anonymous client",
+        "kept\nunknown/0\nchanged later by an anonymous client",
         "lost\nunknown/1\nit cannot be restored, because its lease has ended",
     )
     page.sees("Preview: 598 keys deleted", "new rates", *kept)

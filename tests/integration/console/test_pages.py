@@ -1,5 +1,6 @@
 """Every page is readable and accessible on a desktop and a phone, in both themes."""
 
+from itertools import pairwise
 from urllib.parse import urlsplit
 
 import httpx
@@ -78,6 +79,18 @@ def test_a_members_name_and_its_numbers_do_not_overlap(page: ConsolePage) -> Non
     page.emulate(375)
     address = page.find(".name small")
     assert address.get_property("scrollWidth") == address.get_property("clientWidth")
+
+
+def test_large_labels_of_the_menu_do_not_touch(page: ConsolePage) -> None:
+    page.emulate(320)
+    page.open("cluster")
+    labels = page.wait("the menu", lambda: page.all(".menu li span"))
+    page.browser.execute_script(
+        "for (const one of arguments[0]) one.style.fontSize = '20px'", labels
+    )
+    for left, right in pairwise(label.rect for label in labels):
+        assert left["x"] + left["width"] + 4 <= right["x"] or left["y"] < right["y"]
+    assert not page.is_too_wide()
 
 
 def test_no_page_contacts_another_host(page: ConsolePage, nodes: PodCluster) -> None:

@@ -116,11 +116,13 @@ def test_a_permanent_value_stays_permanent_unless_the_user_chooses(
     page.click("Edit")
     replace(page, '"a": 1', '"a": 2')
     put_expiring({"a": 1, "b": 2})
-    page.sees("They have also made it expire")
+    page.sees("They have made it expire. Merging keeps that.")
     assert page.violations() == []
+    their_lease = store.get("/key/expiry/k").json()["lease"]
     page.click("Merge and save")
-    assert stored() == ({"a": 2, "b": 2}, None)
+    assert stored() == ({"a": 2, "b": 2}, their_lease)
 
+    put(store, "expiry/k", '{"a":2,"b":2}')
     page.open("keys", "expiry/", key="expiry/k")
     page.click("Edit")
     Select(page.find("[name=expiry]")).select_by_value("ttl")

@@ -99,6 +99,23 @@ def test_a_user_who_loses_a_role_sees_the_rejection(page: ConsolePage, root: htt
     root.delete("/key/jobs/kept").raise_for_status()
 
 
+def test_a_user_who_becomes_root_sees_all_users(page: ConsolePage, root: httpx.Client) -> None:
+    root.put("/auth/users/riser", json={"password": PASSWORDS["ben"]}).raise_for_status()
+    assert "root" not in [role["name"] for role in root.get("/auth/roles").json()["roles"]]
+    assert root.get("/auth/roles/root").json()["isFixed"]
+    page.expects_failures = True
+    page.open("access")
+    sign_in(page, "riser", PASSWORDS["ben"])
+    page.sees("no roles")
+    # The session is otherwise read again after 30 s.
+    page.browser.execute_script("const stopped = Date.now(); Date.now = () => stopped")
+    root.put("/auth/users/riser/roles/root").raise_for_status()
+    page.sees("Add a user", "ann")
+    assert "not found" not in page.text
+    sign_out(page)
+    root.delete("/auth/users/riser").raise_for_status()
+
+
 def test_a_lease_is_shown_with_its_owner(page: ConsolePage, root: httpx.Client) -> None:
     lease = {"id": "worker-7", "ttlSeconds": 600}
     root.post("/leases", json=lease, auth=("ann", PASSWORDS["ann"])).raise_for_status()

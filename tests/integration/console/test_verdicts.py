@@ -227,7 +227,7 @@ def test_a_revert_names_other_authors_and_needs_its_history(
     sign_in(page, *ann)
     page.click("History…")
     choose_changeset(page, changeset)
-    page.sees("Preview: 1 key deleted", f"{FOLDER}banner\nchanged since by root")
+    page.sees("Preview: 1 key deleted", f"{FOLDER}banner\nchanged later by root")
     page.click("Cancel")
     page.click("History…")
     page.sees(f"Changeset {changeset}")
