@@ -85,7 +85,8 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
         return NoResponse(message, was_sent=True)
     if _NO_TLS.search(message):
         reason = "this port does not use TLS: use http://"
-        return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True)
+        cause = Cause.OTHER_PROTOCOL
+        return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True, cause=cause)
     reason, is_permanent = f"cannot be reached: {message}", "certificate verify failed" in message
     cause = Cause.OTHER if is_permanent else Cause.UNREACHABLE
     return NoResponse(
@@ -257,6 +258,7 @@ FRESH_S = 0.001
 The poll would miss a close that is on its way anyway, and that takes about as long.
 """
 _SPACE = ord(" ")
+_FIRST_BYTE = ord("H")
 _WITH_BODY = ("PATCH", "POST", "PUT")
 _RECONNECT_STATUSES = (421, 503, 504)
 """The node may be partitioned, or in another cluster.
@@ -268,6 +270,10 @@ _NO_LINGER = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)
 
 class NotHttpError(ConnectionError):
     """The server responded with something other than HTTP/1.1."""
+
+
+class _OtherTextError(ConnectionError):
+    """The server responded with other text, such as SSH's. A broken proxy could do so too."""
 
 
 class HttpOrigin(NamedTuple):
@@ -447,6 +453,8 @@ class ResponseReader:
             return
         if not self.has_started and (not data or data[0] < _SPACE):
             raise NotHttpError
+        if not self.has_started and data[0] != _FIRST_BYTE:
+            raise _OtherTextError
         self.has_started = True
         self._feed(data)
         if not self.is_streaming:
@@ -540,7 +548,9 @@ def reset_on_close(connection: socket.socket) -> None:
 def read_failure(error: OSError) -> NoResponse:
     """Describe a connection error or protocol error that occurred after the request was sent."""
     if isinstance(error, NotHttpError):
-        return NoResponse(NO_REST_PORT, was_sent=False, no_server=True)
+        return NoResponse(NO_REST_PORT, was_sent=False, no_server=True, cause=Cause.OTHER_PROTOCOL)
+    if isinstance(error, _OtherTextError):
+        return NoResponse(NO_REST_PORT, was_sent=True, cause=Cause.OTHER_PROTOCOL)
     return connection_failure(error, was_sent=True)
 
 
