@@ -1,6 +1,6 @@
 """Empty nodes join a cluster that mixes this version with the last release.
 
-A founder must run that release. Otherwise the cluster starts at a format level that it lacks.
+A founder must run that release. Otherwise the cluster could start at a level that it lacks.
 """
 
 import shutil

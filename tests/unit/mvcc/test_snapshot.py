@@ -93,7 +93,7 @@ def test_a_snapshot_without_history_equals_the_rebased_state() -> None:
     blocks = list(state.blocks())
     state.close()
     copy = restored(blocks)
-    assert copy.level == TEAMS_LEVEL, "release 0.16.0 can read it"
+    assert copy.level == TEAMS_LEVEL, "level 13 adds nothing to a backup"
     assert list(copy._store) == list(machine._store)
     assert (copy.revision, copy.compacted_revision) == (machine.revision, machine.revision)
     assert (len(list(copy._outcomes)), copy.history_bytes) == (0, 0)

@@ -69,10 +69,7 @@ class SelfIntroduction:
 
 
 class OriginRecord:
-    """Keeps the record in the replicated state, so that later members and backups have it too.
-
-    Below format level 12, each membership change drops it.
-    """
+    """Keeps the record in the replicated state, so that later members and backups have it too."""
 
     def __init__(self, context: NodeContext, *, proposals: Proposals) -> None:
         self._context = context

@@ -6,7 +6,6 @@ from itertools import chain
 
 from kvorum.errors import Conflict, InvalidRequest, QuotaNotFound
 from kvorum.mvcc.commands import QuotaCommand, SetQuota
-from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.space.declaration_table import (
     DECLARATIONS,
     QUOTA_MISSING_MESSAGE,
@@ -55,7 +54,7 @@ class QuotaAdmin:
 
         Any other failed outcome is that of a different request with the same id.
         """
-        await self._admit(command)
+        self._admit(command)
         outcome = await self._service.propose(command)
         if outcome.message == QUOTAS_FULL_MESSAGE:
             raise _too_many()
@@ -65,7 +64,7 @@ class QuotaAdmin:
 
     async def check(self, command: QuotaCommand) -> None:
         """Raise what :meth:`change` would raise now."""
-        await self._admit(command)
+        self._admit(command)
         await self._service.catch_up()
         self._permissions.check_root(limits_action(command))  # Again, with the newer state.
         if self.of(command.prefix) is not None:
@@ -105,13 +104,12 @@ class QuotaAdmin:
         problem = "" if exceeded is None else exceeded.visible(may_read).describe()
         return problem, forecast.cursor.encode()
 
-    async def _admit(self, command: QuotaCommand) -> None:
+    def _admit(self, command: QuotaCommand) -> None:
         self._permissions.check_root(limits_action(command))
         if not command.prefix:
             raise InvalidRequest("the prefix is empty; QUOTA_BYTES limits the whole store")
         if isinstance(command, SetQuota):
             _check_size(command.quota_bytes)
-        await self._service.formats.require(TEAMS_LEVEL, "a quota")
 
 
 def describe_quotas(machine: StateMachine, may_read: Callable[[KeyRange], bool]) -> list[QuotaItem]:

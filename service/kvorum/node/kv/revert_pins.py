@@ -9,7 +9,6 @@ from kvorum.errors import (
     Overloaded,
     Rejected,
 )
-from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.history.net_changes import (
     NetChanges,
     last_revision_of,
@@ -63,9 +62,7 @@ class RevertPins:
         machine = self._machine
         pin = machine.pins.find(changeset.number)
         if pin is None:
-            return machine.level >= TEAMS_LEVEL and has_several_pages(
-                changeset.changes, machine.store.thresholds
-            )
+            return has_several_pages(changeset.changes, machine.store.thresholds)
         return not start.key or pin.expiry_ms < machine.time_ms + PIN_MS // 2
 
     async def pin(self, changeset: NetChanges) -> NetChanges:

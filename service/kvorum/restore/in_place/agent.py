@@ -221,7 +221,7 @@ class RestoreAgent:
         """Return what the status says about the waiting or the last restore, or ""."""
         if (node := self._reported) is None:
             return ""
-        # Below format level 12, a membership change drops the replicated records for a moment.
+        # This node's newest records may not be replicated yet.
         node = replace(node, history=node.history | self._participant.history)
         note = self._notices.status(node, self._participant.open_requests(), time.time())
         awaited = self.why_not_to_form() if node.is_empty and not node.has_leader else ""

@@ -9,7 +9,7 @@ from contextlib import asynccontextmanager
 
 import pytest
 
-from kvorum.mvcc.commands import AddUser
+from kvorum.mvcc.commands import AddUser, SetQuota
 from kvorum.mvcc.format_level import COMMON_LEVEL, FIRST_LEVEL, NEWEST_LEVEL
 from kvorum.mvcc.history.attribution_table import ATTRIBUTIONS
 from kvorum.raft.messages import AppendEntries, Message
@@ -98,6 +98,29 @@ async def test_old_data_is_raised_without_the_absent_members(
         await cluster.start(*cluster.ids[3:], level_max=COMMON_LEVEL)
         await assert_same_state(cluster)
         assert levels(cluster) == {COMMON_LEVEL}
+
+
+@in_virtual_time
+async def test_a_command_of_the_common_level_follows_the_raise_in_the_log() -> None:
+    """That is why no request checks for this level, although its node may still be below it."""
+    async with cluster_of(3, level_max=FIRST_LEVEL, **DEFAULT_TIMING) as cluster:
+        await write(cluster, await cluster.leader(), b"old", b"1", "old")
+        await cluster.level()
+        cluster.crash(*cluster.ids)
+        await cluster.start(*cluster.ids[:2], level_max=COMMON_LEVEL)
+        nodes = list(cluster.running.values())
+        old_index = nodes[0].core.state.log.last_index
+        assert levels(cluster) == {FIRST_LEVEL}
+
+        changes = (
+            node.service.quotas.change(SetQuota(f"quota {number}", b"shop/", 1 << 20))
+            for number, node in enumerate(nodes)
+        )
+        assert all(outcome.success for outcome in await asyncio.gather(*changes))
+
+        log = nodes[0].core.state.log
+        kinds = [entry.kind for entry in log.page(old_index + 1, log.last_index)]
+        assert next(kind for kind in kinds if kind is not EntryKind.NOOP) is EntryKind.LEVEL
 
 
 @pytest.mark.parametrize("has_restarted", [False, True])

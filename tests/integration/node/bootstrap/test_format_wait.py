@@ -1,4 +1,7 @@
-"""Requests that need a newer format level wait for a raise that is under way."""
+"""Requests that need a newer format level wait for a raise that is under way.
+
+A low ``level_min`` makes quotas stand in for a feature of a future release.
+"""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -8,13 +11,14 @@ import pytest
 
 from kvorum.errors import Conflict, Rejected
 from kvorum.mvcc.commands import SetQuota
-from kvorum.mvcc.format_level import FIRST_LEVEL
+from kvorum.mvcc.format_level import FIRST_LEVEL, TEAMS_LEVEL
 from tests.integration.node.clients import write
 from tests.support.node.node_cluster import NodeCluster, RunningNode, cluster_of
 from tests.support.virtual_time import in_virtual_time
 
 
 async def set_a_quota(node: RunningNode) -> None:
+    await node.service.formats.require(TEAMS_LEVEL, "a quota")
     outcome = await node.service.quotas.change(SetQuota("r", b"shop/", 1 << 20))
     assert outcome.success
 

@@ -429,7 +429,7 @@ def test_the_hook_rejects_a_cluster_below_the_level_that_it_writes(*, force: boo
     run.cluster.level = 9
     plan = partial(next_before, may_move_lead=True, force=force, is_hook=True)
     failure = run.fails(lambda: run._carry_out(plan, LIMITS, removes=True))
-    assert "uses format level 9, but this release writes only level 12" in str(failure)
+    assert "uses format level 9, but this release writes only level 13" in str(failure)
     assert not run.cluster.asked
 
 
