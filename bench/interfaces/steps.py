@@ -31,7 +31,7 @@ from tools.ensure_programs import ROOT
 
 GROUP = "interfaces"
 EFFORT = Effort(rounds=5, seconds=0.2, trials=0)
-PEER_PACKAGES = ("etcd-sdk-python==0.0.7", "aetcd==1.0.0", "etcd3gw==2.7.0", "msgspec")
+PEER_PACKAGES = ("etcd-sdk-python==0.0.7", "aetcd==1.0.0", "etcd3gw==2.8.0", "msgspec")
 DRIVERS = {
     PYTHON: "kvorum_python:Blocking",
     ASYNCIO: "kvorum_python:Asyncio",

@@ -15,7 +15,7 @@ import httpx
 from tests.compat.etcd.programs.environments import python_with
 from tools.ensure_programs import ensure_packages
 
-PATRONI = ("patroni[etcd3]==4.1.5", "psycopg2-binary==2.9.13")
+PATRONI = ("patroni[etcd3]==5.0.0", "psycopg2-binary==2.9.13")
 API_PORT = 8008
 TTL_S = 20
 """The shortest TTL that Patroni accepts."""

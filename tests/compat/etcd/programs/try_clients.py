@@ -20,7 +20,7 @@ CLIENTS = Path(__file__).with_name("clients")
 PYTHON = {
     "with_etcd3.py": ("etcd3==0.12.0", "protobuf<3.21", "tenacity<7"),
     "with_aetcd.py": ("aetcd==1.0.0",),
-    "with_etcd3gw.py": ("etcd3gw==2.7.0",),
+    "with_etcd3gw.py": ("etcd3gw==2.8.0",),
 }
 
 
