@@ -1,1 +1,1 @@
-"""Scripts that measure backups, imports, scrubs and the start of pods."""
+"""The benchmarks of scrubs and of `kvorum mirror`."""

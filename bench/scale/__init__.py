@@ -1,1 +1,1 @@
-"""Scripts that measure a cluster with many keys, revisions, leases, clients or replicas."""
+"""Scripts that measure a node with many keys, or with a large retained history."""

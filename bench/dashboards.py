@@ -1,6 +1,6 @@
 """Plot the main dashboard panels from a live cluster whose leader is killed.
 
-``python -m bench.telemetry.dashboards [SECONDS]`` runs five nodes under load with Debian's
+``python -m bench.dashboards [SECONDS]`` runs five nodes under load with Debian's
 Prometheus, for 180 seconds by default. The leader is killed after a third of that time and
 restarted after two thirds. The results of the panels' queries are drawn to
 docs/images/dashboards.png.
@@ -25,7 +25,7 @@ from tests.deploy.live.prometheus import Preferred, Prometheus, Series
 from tests.faults.chaos.places import NODES, SPARE
 from tests.faults.chaos.processes import Processes
 
-PICTURE = Path(__file__).resolve().parents[2] / "docs" / "images" / "dashboards.png"
+PICTURE = Path(__file__).resolve().parents[1] / "docs" / "images" / "dashboards.png"
 SHOWN = {
     "Overview": ("Roles", "Writes and reads", "Latency"),
     "Raft": ("Term", "Lag by follower"),
