@@ -41,6 +41,10 @@ class _Mistake(Exception):
     """The schema is unusable, for the reason in the message."""
 
 
+class _TooLong(Exception):
+    """The library cannot tell whether a pattern matches, because its stack is full."""
+
+
 class _Ignored:
     """A keyword that accepts every value."""
 
@@ -145,8 +149,8 @@ def _described(error: ValidationError) -> dict[str, object]:
     kind = error.kind
     fields: dict[str, object] = {"rule": kind.name, "place": error.instance_path}
     match kind:
-        case Kind.BacktrackLimitExceeded():  # It is unknown whether the pattern matches.
-            raise RecursionError
+        case Kind.BacktrackLimitExceeded():
+            raise _TooLong
         case Kind.AnyOf(context) | Kind.OneOfNotValid(context):
             fields["branches"] = [list(map(_described, errors)) for errors in context]
         case Kind.AdditionalProperties(names) | Kind.UnevaluatedProperties(names):
@@ -201,6 +205,8 @@ def main() -> None:
         try:
             errors = islice(validator.iter_errors(text), _ERRORS_MAX)
             _respond(violations=list(map(_described, errors)), cpu_s=process_time() - started_s)
+        except _TooLong:
+            _respond(failure="a value is too long for a pattern of the schema")
         except Exception as error:  # noqa: BLE001  # Only its type is reported, to hide the value.
             _respond(failure=f"the schema's validator failed with {type(error).__name__}")
 
