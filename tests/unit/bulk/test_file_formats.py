@@ -21,7 +21,7 @@ from kvorum.bulk.formats.entries import Entry, InvalidEntry
 from kvorum.bulk.formats.json_files import Content, content_of
 from kvorum.bulk.formats.names import format_of
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
-from kvorum.bulk.formats.writers import lines_of
+from kvorum.bulk.formats.writers import env_line, env_warning, lines_of
 from kvorum.client.model import KeyValue
 from kvorum.schemas.lock_keys import LOCK_PREFIXES
 from kvorum.util.reporting import ToolError
@@ -600,6 +600,18 @@ class TestThereAndBack:
     def test_an_env_export_accepts_usual_values(self, value: str) -> None:
         one = item("N", msgspec.json.encode(value))
         assert there_and_back([one], "env") == [(one.key, one.raw, one.content_type)]
+
+    @pytest.mark.parametrize(
+        ("value", "written"),
+        [(r"it's D:\Shop", r'''"it's D:\Shop"'''), ("it's", '"it\'s"'), (r"C:\new", r"'C:\new'")],
+    )
+    def test_an_env_value_has_no_escapes_if_it_needs_none(self, value: str, written: str) -> None:
+        one = item("N", msgspec.json.encode(value))
+        assert (env_line(one), env_warning(one)) == (f"N={written}\n", "")
+
+    @pytest.mark.parametrize("value", [r"\\srv\share", "D:\\", r"it's\new", 'it\'s "so"'])
+    def test_an_env_value_with_escapes_has_a_warning(self, value: str) -> None:
+        assert "Node.js" in env_warning(item("N", msgspec.json.encode(value)))
 
 
 class TestWhatAFormatCannotSay:

@@ -22,6 +22,8 @@ _PLAIN = re.compile(r"[A-Za-z0-9_./:@%+,-]+")
 _CHANGED_ANYWHERE = re.compile(r"[\0\r\ufeff]|\$\{[^}]*\}|[^\S\n]{1001}")
 """What some reader changes in any quotes, or rejects, as an import does so many spaces."""
 _CHANGED_IN_SINGLE_QUOTES = re.compile(r"'|\\\\|\\\Z")
+_CHANGED_IN_DOUBLE_QUOTES = re.compile(r"""["$`]|\\(?:[\\'abcfnrtv0\n]|\Z)""")
+"""These include the escapes of shells, python-dotenv, systemd, Compose and Node.js."""
 
 _encode = msgspec.json.Encoder().encode
 
@@ -118,9 +120,20 @@ def env_line(item: KeyValue) -> str:
         raise ValueError("a variable of the shell")
     if not item.is_json:
         raise ValueError("binary")
+    text = _env_value(item)
+    return f"{item.key}={_without_escapes(text) or _with_escapes(text)}\n"
+
+
+def env_warning(item: KeyValue) -> str:
+    """Return the end of a sentence about a key whose :func:`env_line` Node.js misreads, or ""."""
+    if _without_escapes(_env_value(item)):
+        return ""
+    return "needs escapes in an env file, which Node.js misreads. Give Node.js a JSON file"
+
+
+def _env_value(item: KeyValue) -> str:
     text = item.raw.decode()
-    value = msgspec.json.decode(item.raw, type=str) if text.startswith('"') else text
-    return f"{item.key}={_quoted(value)}\n"
+    return msgspec.json.decode(item.raw, type=str) if text.startswith('"') else text
 
 
 def _naming_advice(key: str, prefix: str) -> str:
@@ -131,18 +144,24 @@ def _naming_advice(key: str, prefix: str) -> str:
     return "a name has only letters, digits and _, and starts with no digit"
 
 
-def _quoted(text: str) -> str:
-    r"""Quote a value, or raise ValueError.
+def _without_escapes(text: str) -> str | None:
+    """Return a form that shells, python-dotenv, systemd, Compose and Node.js read alike, if any."""
+    if _PLAIN.fullmatch(text):
+        return text
+    if _CHANGED_ANYWHERE.search(text):
+        return None
+    if not _CHANGED_IN_SINGLE_QUOTES.search(text):
+        return f"'{text}'"
+    return None if _CHANGED_IN_DOUBLE_QUOTES.search(text) else f'"{text}"'
+
+
+def _with_escapes(text: str) -> str:
+    r"""Put a value in double quotes, or raise ValueError.
 
     Shells have no escapes in single quotes, where python-dotenv decodes ``\\`` and ``\'``.
     python-dotenv has no ``\$`` in double quotes, and expands ``${NAME}`` in any quotes.
     """
-    if _PLAIN.fullmatch(text):
-        return text
-    if not _CHANGED_ANYWHERE.search(text):
-        if not _CHANGED_IN_SINGLE_QUOTES.search(text):
-            return f"'{text}'"
-        if set("$`").isdisjoint(text):
-            escaped = text.replace("\\", "\\\\").replace('"', '\\"')
-            return f'"{escaped}"'
-    raise ValueError("a shell or python-dotenv would change its value")
+    if _CHANGED_ANYWHERE.search(text) or "$" in text or "`" in text:
+        raise ValueError("a shell or python-dotenv would change its value")
+    escaped = text.replace("\\", "\\\\").replace('"', '\\"')
+    return f'"{escaped}"'
