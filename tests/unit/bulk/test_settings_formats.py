@@ -249,6 +249,8 @@ class TestIni:
             "a =\n  [db]\n  host = b",
             "a =\n  path = /srv\n[b]\n  path = /b",
             "a = 3306\n  skip-name-resolve",
+            "host:db1\n  port:5432",
+            "a =\n  Logging:Level=Warn",
             "a = yes\n  max size (mb)=2",
             "a = b\n  quick\n[c]\n  d = e",
         ],
@@ -298,6 +300,15 @@ class TestIni:
     )
     def test_a_value_may_have_several_lines(self, value: str) -> None:
         assert values("x = " + value.replace("\n", "\n  "), "ini") == {"x": value}
+
+    @pytest.mark.parametrize("is_extended", [False, True])
+    @pytest.mark.parametrize("above", ["x =", "x:", "x = db0", "x: db0:5432"])
+    @pytest.mark.parametrize(
+        "line", ["db1:5432", "[::1]:80", "app.main:run", "db1:5432 weight=5", "u:p@db/a?ssl=1"]
+    )
+    def test_a_value_may_list_addresses(self, above: str, line: str, is_extended: bool) -> None:
+        found = values(f"{above}\n  {line}", "ini", extended_ini=is_extended)
+        assert found == {"x": f"{above[3:].strip()}\n{line}"}
 
     @pytest.mark.parametrize(
         ("text", "words"),

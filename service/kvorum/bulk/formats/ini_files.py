@@ -45,13 +45,16 @@ _OTHER_QUOTES = re.compile(r"(?:\"{3}|'{3}).|`[^`]*`\Z", re.DOTALL)
 """Go's reader removes these quotes, but most others do not."""
 
 _WORD = r"""[^\s=:<>!~;,"'(){}]++"""
+_NAME = rf"{_WORD}(?:[ \t]++(?=\w){_WORD})*+"
 _SETTING = re.compile(
-    rf"{_WORD}(?:[ \t]++(?=\w){_WORD})*+[ \t]*+(?:=(?!=)|:(?![:/\\]))"
+    rf"{_NAME}(?:(?::[\w.-]++)*+[ \t]*+=(?!=)|:(?!\S)|[ \t]++:(?![:/\\]))"
     r"|[^=]*[ \t]=(?:[ \t]|$)"
 )
-"""The start of a line that looks like a setting, unlike a requirement, a URL or a command."""
-_SECTION = re.compile(r'\[(?!["{])[^],]++\](?![],])')
-"""The start of a line that looks like a section's header, unlike a JSON array."""
+"""The start of a line that looks like a setting, unlike a requirement, an address or a command."""
+_WITH_BARE_COLON = re.compile(rf"{_NAME}:[^\s:/\\]")
+"""Such as ``db1:5432``. It looks like a setting only below one that is written in the same way."""
+_SECTION = re.compile(r'\[(?!["{])[^],]++\](?![],:])')
+"""The start of a line that looks like a section's header, unlike a JSON array or ``[::1]:80``."""
 _NUMBER_OR_BOOLEAN = re.compile(r"(?i:-?\d[\d.]*+|yes|no|on|off|true|false)")
 
 
@@ -215,7 +218,7 @@ class _Reader:
         first, *others = typed.split("\n")
         for line, text in zip(statement.continued, others, strict=False):
             has_flags = self._is_extended or line.indentation in self._indentations
-            if text and _may_be_statement(text, first, has_flags=has_flags):
+            if text and _may_be_statement(text, statement, first, has_flags=has_flags):
                 raise Unreadable(
                     line.number,
                     f"an indented line would become part of the value of {key}. If it is a setting "
@@ -255,7 +258,7 @@ def _check_quotes(number: int, key: str, typed: str) -> None:
     raise Unreadable(number, reason)
 
 
-def _may_be_statement(text: str, first: str, *, has_flags: bool) -> bool:
+def _may_be_statement(text: str, above: _Statement, first: str, *, has_flags: bool) -> bool:
     """Return whether an indented line can be read as a setting, a flag or a section's header.
 
     ``first`` is the first line of the value above. An empty one proves nothing: tox continues
@@ -263,6 +266,8 @@ def _may_be_statement(text: str, first: str, *, has_flags: bool) -> bool:
     next setting.
     """
     if _SECTION.match(text) or _SETTING.match(text):
+        return True
+    if _WITH_BARE_COLON.match(text) and _WITH_BARE_COLON.match(above.text):
         return True
     if _NUMBER_OR_BOOLEAN.fullmatch(text):
         return False
