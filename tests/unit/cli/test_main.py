@@ -123,6 +123,8 @@ def test_version_by_its_other_name(capsys: pytest.CaptureFixture[str]) -> None:
         ("-o json ls --limit 0", "argument --limit: "),
         ("--output=json lease shw", "unknown command 'shw'"),
         ("put a b c -ojson", "unrecognized arguments: ***"),
+        ("import a b -ojson", "unrecognized arguments: ***; this command takes one FILE"),
+        ("mirror a b c -ojson", "unrecognized arguments: ***; this command takes one PREFIX and"),
         ("get a --pass=secret --x -ojson", "unrecognized arguments: --pass --x"),
         ("-o json", "a COMMAND is required"),
         ("get a --endpoint -o json", "argument --endpoint: "),

@@ -132,11 +132,14 @@ def contradicting_option(given: Sequence[GivenArgument]) -> str | None:
     return None
 
 
+_MASK = "***"
+
+
 def _without_value(word: str) -> str:
     """Return the name of an option, or a mask for a word that can be a password or a value."""
     name = word.partition("=")[0]
     is_option = name.startswith("--") or (name.startswith("-") and len(name) == 2)
-    return name if is_option and name.isprintable() else "***"
+    return name if is_option and name.isprintable() else _MASK
 
 
 class Switch(BooleanOptionalAction):
@@ -208,12 +211,19 @@ class CommandParser(_QuickParser):
         self.given_arguments = []
         found, unknown = super().parse_known_args(args, namespace)
         if unknown:
-            self.error(f"unrecognized arguments: {' '.join(map(_without_value, unknown))}{advice}")
+            shown = list(map(_without_value, unknown))
+            if not advice and set(shown) == {_MASK}:
+                advice = f"; this command takes {self._positionals_text()}"
+            self.error(f"unrecognized arguments: {' '.join(shown)}{advice}")
         # The subcommand's parser has finished first, and has left its own arguments in the result.
         found.given_arguments = [*self.given_arguments, *getattr(found, "given_arguments", ())]
         if name := contradicting_option(found.given_arguments):
             self.error(f"{name} is given more than once, with different values; give only one")
         return cast("Namespace", found)
+
+    def _positionals_text(self) -> str:
+        names = [f"one {each.metavar}" for each in self._actions if not each.option_strings]
+        return " and ".join(names) or "only options"
 
     def _print_message(self, message: str, file: Any = None) -> None:
         """Print a message. Unlike the base class, raise if stdout cannot be written."""
