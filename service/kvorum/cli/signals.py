@@ -20,7 +20,7 @@ def _available(*names: str) -> tuple[signal.Signals, ...]:
 
 ENDING = _available("SIGTERM", "SIGHUP", "SIGBREAK")
 FROM_TERMINAL = _available("SIGINT", "SIGQUIT")
-FORWARDED = (*ENDING, *FROM_TERMINAL, *_available("SIGUSR1", "SIGUSR2"))
+FORWARDED = (*ENDING, *FROM_TERMINAL, *_available("SIGUSR1", "SIGUSR2", "SIGWINCH"))
 
 
 class Interrupted(KeyboardInterrupt):

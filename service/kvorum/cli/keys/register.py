@@ -31,7 +31,7 @@ from kvorum.util.timed_commands import LIMIT_S, Finished, run_timed
 CHECK_INTERVAL_S = 1.0
 FAILURES_TO_REMOVE = 2
 _STOPPING = (signal.SIGTERM, *FROM_TERMINAL)
-"""SIGHUP is not among them, because it makes most servers reload."""
+"""SIGHUP makes most servers reload. SIGWINCH stops Apache, but a resized terminal also sends it."""
 _MARKER = "KVORUM_REGISTER_ID"
 
 

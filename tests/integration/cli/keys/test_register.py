@@ -14,6 +14,7 @@ from tests.support.wait import eventually
 SERVER = """
 for name in TERM INT QUIT; do trap "echo got $name; exit 9" $name; done
 trap 'echo got HUP' HUP
+trap 'echo got WINCH' WINCH
 echo runs
 while :; do sleep 300 & wait; done
 """
@@ -45,6 +46,8 @@ def test_removes_the_key_before_the_command_is_signalled(kvorum: CommandLine, ke
         assert kvorum("get", key, "-o", "json").json["value"] == "10.0.0.7:80"
         process.send_signal(signal.SIGHUP)
         assert line_of(process) == "got HUP"
+        process.send_signal(signal.SIGWINCH)
+        assert line_of(process) == "got WINCH"
         assert lease_of(kvorum, key)
 
         process.terminate()
