@@ -66,7 +66,10 @@ _TICKS_SINCE_US = 1_767_225_600_000_000  # 2026
 _TICK_US = 10
 """No cluster creates revisions faster than one per tick. Ticks fit in 14 digits until 2057."""
 _FORM = re.compile(r"(\d{8}T\d{6}\.\d{6})-[0-9a-f]{8}", re.ASCII)
-_PIN = re.compile(r"-([0-9a-f]{8})(?:(?:-r(\d{1,16}))?-h(\d{1,16}))?(?:-u(\d{1,16}))?", re.ASCII)
+_PIN = re.compile(
+    r"(-s[0-9a-f]{8})?(-([0-9a-f]{8})(?:(?:-r(\d{1,16}))?-h(\d{1,16}))?(?:-u(\d{1,16}))?)", re.ASCII
+)
+"""A checksum, if the ID has one, and the pin."""
 _TIME = "%Y%m%dT%H%M%S.%f"
 _YEARS = range(1970, 2200)
 """The years in which a time in microseconds is below 2^53."""
@@ -77,7 +80,8 @@ class RestoreId(Struct, frozen=True):
 
     Its random part distinguishes clusters restored from the same backup. Its timestamp puts the
     revisions of a later restore above those of an earlier one. The first node pins the ID to the
-    state that it restored, so that no other node can restore another one.
+    state that it restored, so that no other node can restore another one. A checksum of the whole
+    ID stands before the pin, whose last parts are optional, so an ID that is cut short is invalid.
     """
 
     text: str  # 20260131T235959.123456-1f2e3d4c: UTC and 32 random bits, followed by the pin
@@ -100,7 +104,12 @@ class RestoreId(Struct, frozen=True):
         else:
             revisions = f"-r{point[0]}-h{max(point[1], replaced_revision)}"
         users = "" if users_ms is None else f"-u{users_ms}"
-        return parse_restore_id(f"{self.text}-{fingerprint}{revisions}{users}")
+        pin = f"-{fingerprint}{revisions}{users}"
+        return parse_restore_id(self.text + _checksum(self.text, pin) + pin)
+
+
+def _checksum(start: str, pin: str) -> str:
+    return f"-s{zlib.crc32((start + pin).encode()):08x}"
 
 
 def fingerprint_of(backup: Backup, *, bump_revision: int, with_users: bool) -> str:
@@ -130,9 +139,11 @@ def parse_restore_id(text: str) -> RestoreId:
     form = _FORM.match(text)
     pin = _PIN.fullmatch(text, form.end()) if form else None
     if form is None or pin is None:
-        example = "20260131T235959.123456-1f2e3d4c-9a8b7c6d"
+        example = "20260131T235959.123456-1f2e3d4c-s5e6f7a8b-9a8b7c6d"
         raise ValueError(f"{text!r} is not a restore id such as {example}")
-    fingerprint, revision, highest, users_ms = pin.groups("")
+    checksum, whole_pin, fingerprint, revision, highest, users_ms = pin.groups("")
+    if checksum and checksum != _checksum(form[0], whole_pin):
+        raise ValueError(f"{text!r} is not a restore id, because it is cut short or mistyped")
     return RestoreId(
         text,
         time_us=_time_us(text, datetime.strptime(form[1], _TIME).replace(tzinfo=UTC)),

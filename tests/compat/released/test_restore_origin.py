@@ -47,9 +47,9 @@ def test_each_release_runs_on_the_directory_that_the_other_has_restored(
 
     with ProcessCluster(tmp_path, WAL_SEGMENT_BYTES="65536") as cluster:
         new, rolled_back, upgraded = cluster.nodes
-        restore_id = re.search(r"--restore-id (\S+)", restore(new.environ))[1]
+        restore_id = re.search(r"--restore-id (\S+)", restore(upgraded.environ | released))[1]
         restore(rolled_back.environ, "--restore-id", restore_id)
-        restore(upgraded.environ | released, "--restore-id", restore_id)
+        restore(new.environ, "--restore-id", restore_id)
         rolled_back.environ |= released
         cluster.start_all()
         record = read_identity(FS, data_of(new)).restore_origin

@@ -309,8 +309,26 @@ _TEXT = "20260131T235959.123456-000000ff-9a8b7c6d"
 def test_a_restore_id_is_the_time_and_random_bits() -> None:
     made = new_restore_id(int(_MADE.timestamp()) * 1_000_000 + 123456, 255)
     made = made.pinned("9a8b7c6d", None)
-    assert made.text == _TEXT
-    assert parse_restore_id(_TEXT) == made
+    assert re.sub(r"-s\w{8}", "", made.text) == _TEXT
+    assert parse_restore_id(made.text) == made
+
+
+@pytest.mark.parametrize("point", [None, (120, 345)])
+@pytest.mark.parametrize("users_ms", [None, 6789])
+def test_a_restore_id_that_lacks_any_part_is_rejected(
+    point: tuple[int, int] | None, users_ms: int | None
+) -> None:
+    text = new_restore_id(10**15, 255).pinned("9a8b7c6d", point, 345, users_ms).text
+    for place in range(len(text)):
+        for cut in (text[:place], text[place + 1 :], text[:place] + text[place + 1 :]):
+            with pytest.raises(ValueError, match="not a restore id"):
+                parse_restore_id(cut)
+
+
+def test_a_restore_id_without_a_checksum_is_read() -> None:
+    found = parse_restore_id(f"{_TEXT}-r12-h34-u56")
+    assert (found.fingerprint, found.revision, found.highest_revision) == ("9a8b7c6d", 12, 34)
+    assert (found.text, found.users_ms) == (f"{_TEXT}-r12-h34-u56", 56)
 
 
 @given(st.integers(0, 7 * 10**15), st.integers(0, 2**32 - 1))

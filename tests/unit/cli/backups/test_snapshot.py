@@ -252,7 +252,7 @@ class TestRestore:
     def test_an_old_restore_id_causes_a_warning(self, backup: Path, tmp_path: Path) -> None:
         line = f"snapshot restore {backup} --data-dir {tmp_path}/"
         fresh = json.loads(kvorum(f"{line}two -o json").out)["restoreId"]
-        old = "20260131T235959.123456-" + fresh.partition("-")[2]
+        old = "20260131T235959.123456-1f2e3d4c-" + fresh.rpartition("-")[2]
         late = kvorum(f"{line}one --restore-id {old}")
         assert late.code == 0
         assert "minutes old. Use it only for the other nodes of the same restore" in late.err
@@ -260,7 +260,7 @@ class TestRestore:
 
     def test_a_clock_that_is_behind_causes_a_warning(self, backup: Path, tmp_path: Path) -> None:
         first = kvorum(f"snapshot restore {backup} --data-dir {tmp_path}/first -o json").json
-        early = "19700101T000000.000100-" + first["restoreId"].partition("-")[2]
+        early = "19700101T000000.000100-1f2e3d4c-" + first["restoreId"].rpartition("-")[2]
         run = kvorum(f"snapshot restore {backup} --restore-id {early} --data-dir {tmp_path}/one")
         assert run.code == 0
         assert "revision 5 of the backup is now revision 1000000005." in run.out
