@@ -4,7 +4,7 @@ import math
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from kvorum.bulk.history.mirror_copies import ReleaseCopy, copies_of
+from kvorum.bulk.history.mirror_copies import Copy, copies_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import (
@@ -230,28 +230,34 @@ def run_forget(client: Client, arguments: ForgetArguments, console: Console) -> 
     if last is not None:
         losses.append(f"the history of the key's top-level folder up to revision {last.revision}")
     _confirm(losses, arguments, console)
-    # The copies are read first, so that a failure cannot hide them after the history is erased.
-    copies = {
-        copy: _deletion(copy, arguments, key_exists=exists) for copy in copies_of(client, key)
-    }
+    # A copy that a mirror replaces after the erasure leaves its value in the new history.
+    copies = copies_of(client, key)
     result = preview
     if not arguments.dry_run:
         run = _ForgetRun(arguments, console)
-        with run.running(), run.journal.sending():
-            result = client.retention.forget(key)
-            run.journal.record()
-    lines = [f"{'would erase' if arguments.dry_run else 'erased'} the past values of {name}"]
+        with run.running():
+            with run.journal.sending():
+                result = client.retention.forget(key)
+                run.journal.record()
+            if all(copy.is_current for copy in copies):  # The key may have changed meanwhile.
+                copies = copies_of(client, key)
+    stale = [copy for copy in copies if not copy.is_current]
+    deletion = _deletion(stale, arguments, key_exists=exists)
+    verb = "would erase" if arguments.dry_run else "erased"
+    lines = [f"{verb} the past values of {name}{', but not from all copies' if stale else ''}"]
     if exists:
         lines.append("Its current value is kept. If that has leaked, replace it and repeat this.")
-    for copy, deletion in copies.items():
-        lines += _copy_lines(copy, deletion)
+    lines += dict.fromkeys(map(_copy_line, sorted(copies, key=lambda copy: not copy.is_current)))
+    if stale:
+        lines.append("  If its mirror still runs, make the settings valid for it, and repeat this.")
+        lines.append(f"  Otherwise, delete the copies with a past value: {deletion}")
     fields = _fields(result, preview, arguments) | {
         "compactedRevision": result.compacted_revision,
         "discardedRevisions": preview.discarded_revisions,
-        "copies": [_copy_fields(copy, deletion) for copy, deletion in copies.items()],
+        "copies": [_copy_fields(copy, deletion) for copy in copies],
     }
     text = "\n".join([*lines, _OUTSIDE_THE_STORE])
-    return Result(fields, text, raw=name)
+    return Result(fields, text, code=Exit.FAILED) if stale else Result(fields, text, raw=name)
 
 
 def _check_is_known(client: Client, key: str) -> None:
@@ -269,27 +275,22 @@ def _check_is_known(client: Client, key: str) -> None:
     )
 
 
-def _deletion(copy: ReleaseCopy, arguments: ForgetArguments, *, key_exists: bool) -> str:
-    """Return the commands that delete a copy, and then erase it from the history."""
-    delete = arguments.invocation.command("del", *option("--prefix", copy.folder))
-    options = [] if key_exists else ["--force"]  # The copy may be the last trace of the key.
+def _deletion(copies: Iterable[Copy], arguments: ForgetArguments, *, key_exists: bool) -> str:
+    """Return the commands that delete some copies, and then erase them from the history."""
+    command = arguments.invocation.command
+    deletes = [command("del", *option("--prefix", copy.folder)) for copy in copies]
+    options = [] if key_exists else ["--force"]  # A copy may be the last trace of the key.
     options += ["--yes"] if arguments.yes else []
-    forget = arguments.invocation.command("retention forget", *positional(arguments.key, options))
-    return f"{delete} && {forget}"
+    return " && ".join([*deletes, command("retention forget", *positional(arguments.key, options))])
 
 
-def _copy_lines(copy: ReleaseCopy, deletion: str) -> list[str]:
+def _copy_line(copy: Copy) -> str:
     owner = printable(f"{copy.application} {copy.release}")
-    if copy.is_current:
-        return [f"The copy of {owner} has the current value."]
-    return [
-        f"The copy of {owner} keeps a past value.",
-        "  If that release still runs, make the settings valid for it, and repeat this.",
-        f"  If it is retired, delete its copy: {deletion}",
-    ]
+    value = "has the current value" if copy.is_current else "keeps a past value"
+    return f"A copy of {owner} {value}."
 
 
-def _copy_fields(copy: ReleaseCopy, deletion: str) -> dict[str, object]:
+def _copy_fields(copy: Copy, deletion: str) -> dict[str, object]:
     return {
         "application": copy.application,
         "release": copy.release,

@@ -62,6 +62,7 @@ Erase the past values of KEY from the history, after you have replaced or delete
 This also erases the history of other keys, and cannot be undone. It compacts the shared history to
 the present, and discards the changes of KEY's folder and retained prefix up to KEY's last change.
 The command shows what will be lost, and asks. It then lists the copies that it cannot reach.
+If a mirror's copy keeps a past value, it prints how to delete that copy, and the exit code is 1.
 If neither the keys, the history nor a copy has KEY, nothing is changed, and the exit code is 3.
 
 examples:

@@ -137,22 +137,25 @@ def test_the_printed_commands_erase_a_retired_copy(
 
     key = f"{own}password"
     kvorum("retention", "set", own)
-    for release, password in (("v1", SECRET), ("v2", "new")):
+    runs = ("v1", Settings, SECRET), ("v1", dict[str, str], "fresh"), ("v2", Settings, "fresh")
+    for release, kind, password in runs:
         client.put(key, password)
-        with client.mirror(own, type=Settings, application=("shop", release)):
-            eventually("the copy is written", lambda release=release: copied(release))
+        with client.mirror(own, type=kind, application=("shop", release)):
+            eventually("it has a copy", lambda r=release, p=password: p.encode() in copied(r))
     if is_deleted:
         client.delete(key)
 
-    copies = kvorum("retention", "forget", key, "--dry-run", "--yes", "-o", "json").json["copies"]
-    assert [(copy["release"], copy["isCurrent"]) for copy in copies] == [
+    forget = "retention", "forget", key, "--yes"
+    copies = kvorum(*forget, "--dry-run", "-o", "json", code=1).json["copies"]
+    assert sorted((copy["release"], copy["isCurrent"]) for copy in copies) == [
         ("v1", False),
+        ("v1", not is_deleted),
         ("v2", not is_deleted),
     ]
-    assert copies[0]["delete"] in kvorum("retention", "forget", key, "--yes").out
-    assert "shop v1" not in follow(kvorum, f": {copies[0]['delete']}")
-    if is_deleted:
-        assert "shop v2" not in follow(kvorum, f": {copies[1]['delete']}")
+    deletion = next(copy["delete"] for copy in copies if not copy["isCurrent"])
+    assert deletion in kvorum(*forget, code=1).out
+    assert "a past value" not in follow(kvorum, f": {deletion}")
+    assert [bool(copied("v1")), bool(copied("v2"))] == [not is_deleted] * 2
     changes = [*client.history(), *client.history(prefix=own)]
     items = [*client.range(), *(side for each in changes for side in (each.old, each.new) if side)]
     assert [item.key for item in items if SECRET.encode() in item.raw] == []
