@@ -4,8 +4,7 @@ A change is read (``formats``, ``history``), planned (``planning``), shown by th
 applied (``writing``). ``importing`` and ``exporting`` are the steps of those two commands.
 ``key_changes`` and ``selection`` are the model that all share. ``resuming`` continues an import,
 ``settings_types`` validates an import, and ``recovery`` finds the writes that a cluster missed.
-A revert is planned by the node, in :mod:`kvorum.node.kv.reverts`, and so is a ``take_back``,
-which follows a rejection in the ``verdicts``.
+A revert is planned by the node, in :mod:`kvorum.node.kv.reverts`.
 
 This package is part of kvorum-client, so it must not import the server's dependencies.
 """

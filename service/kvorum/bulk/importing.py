@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager, nullcontext
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from itertools import chain, islice
@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from kvorum.bulk.deploys.conflicts import StoreChange
-from kvorum.bulk.deploys.merging import Deploy, TakeBack
+from kvorum.bulk.deploys.merging import Deploy
 from kvorum.bulk.formats.entries import Entry, InvalidEntry, Skipped
 from kvorum.bulk.formats.source import DoubledPrefix, Source
 from kvorum.bulk.formats.spool import Spool, Spooled
@@ -48,7 +48,6 @@ from kvorum.bulk.writing.journal import Journal, StepRejected
 from kvorum.client.errors import (
     ClientError,
     Conflict,
-    Full,
     Refused,
 )
 from kvorum.client.model import KeyValue
@@ -104,10 +103,7 @@ class ImportResult(NamedTuple):
     blocked: Sequence[KeyChange] = ()  # those of them that the file has with another value
     rewritten: int = 0  # keys that a dry run would write with the value that they have
     kept: Sequence[StoreChange] | None = None  # of a merge
-    # Take the import back inside this context, so that its file does not count as deployed.
-    taking_back: Callable[[ToolClient], AbstractContextManager[TakeBack | None]] = lambda _: (
-        nullcontext()
-    )
+    shortage: str = ""  # the limit that would reject the changes of a dry run
 
 
 def _written(entries: Mapping[str, Entry]) -> Mapping[str, Entry]:
@@ -273,7 +269,7 @@ class FileImport:
             preview.add(entry)
             total += 1
             deleted += entry.is_delete
-        invalid, why_not_compared = self._invalid, ""
+        invalid, why_not_compared, shortage = self._invalid, "", ""
         try:
             if self._lookup_error:
                 raise self._lookup_error
@@ -282,11 +278,9 @@ class FileImport:
                 self._reporter.progress("comparing", total) as on_progress,
             ):
                 preview.compare(client, on_progress, partial(self._accepted, ValueLimits(client)))
-                changes = preview.in_file_order()
-                if shortage := import_shortage(client, changes, self._options.batch):
-                    raise Full(shortage)
+                shortage = import_shortage(client, preview.in_file_order(), self._options.batch)
         except (ClientError, ToolError) as error:
-            if self._options.must_compare or isinstance(error, StepRejected | Full):
+            if self._options.must_compare or isinstance(error, StepRejected):
                 raise
             why_not_compared = str(error)
         imported = total - deleted - (self._invalid - invalid)
@@ -296,7 +290,10 @@ class FileImport:
         if why_not_compared:
             return result._replace(why_not_compared=why_not_compared)
         return result._replace(
-            changes=preview, revert_limits=preview.revert_limits, rewritten=preview.rewritten
+            changes=preview,
+            revert_limits=preview.revert_limits,
+            rewritten=preview.rewritten,
+            shortage=shortage,
         )
 
     def _accepted(self, limits: ValueLimits, changes: list[KeyChange]) -> list[KeyChange]:
@@ -368,10 +365,11 @@ class FileImport:
             )
 
     def _replace(self) -> ImportResult:
-        entries, _ = self._final_entries()
+        entries, deleted = self._final_entries()
         self._check_not_empty(entries)
         options = self._options
         check = partial(self._check_doubling, entries)
+        shortage = ""
         with self._connect() as client:
             scope = Scope(self._source.folder, is_prefix=True)
             reconciler = Reconciler(
@@ -384,7 +382,12 @@ class FileImport:
                 warn=self._warn,
             )
             deploy = Deploy(
-                client, scope, entries, self._warn, has_only_strings=self._source.has_only_strings
+                client,
+                scope,
+                entries,
+                self._warn,
+                deleted=deleted,
+                has_only_strings=self._source.has_only_strings,
             )
             merged = deploy.plan_merge(reconciler, check) if options.merge else None
             if merged and options.validators:
@@ -394,8 +397,7 @@ class FileImport:
                 if not merged:
                     check(plan)
                 ValueLimits(client).check(plan.changes)
-                if shortage := reconciler.shortage(plan):
-                    raise Full(shortage)
+                shortage = reconciler.shortage(plan)
                 replaced, changes = Replaced(plan.revision), plan.changes
             else:
                 revision = self._write_replacement(client, reconciler, deploy, merged, check)
@@ -415,7 +417,7 @@ class FileImport:
             leased=reconciler.leased,
             blocked=blocked,
             kept=deploy.kept if merged else None,
-            taking_back=deploy.taking_back,
+            shortage=shortage,
         )
 
     def _with_authors(
@@ -444,7 +446,8 @@ class FileImport:
         def prepare(plan: Plan) -> None:
             check(plan)
             self._resume(client, reconciler)
-            deploy.start_replacement(reconciler, plan)
+            if deploy.has_base:
+                deploy.start_replacement(reconciler, plan)
 
         with self._continuing():
             if merged:
@@ -452,7 +455,7 @@ class FileImport:
                 revision = deploy.write_merge(reconciler, merged)
             else:
                 revision = replace(reconciler, prepare, deploy.check_not_overtaken)
-        deploy.finish(revision)
+        deploy.finish(reconciler.changes)
         if not self._source.is_transient and self._state_file.exists():
             self._remove_state()
         return revision

@@ -12,8 +12,8 @@ from kvorum.util.text import common_prefix
 
 NAMED_KEYS_MAX = 1000
 _STRING = re.compile(rb'"[^"\\]*+(?:\\.[^"\\]*+)*+"')
-
-NUMBER_OR_BOOLEAN = re.compile(rb"true|false|-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][-+]?[0-9]+)?")
+_INTEGER_OR_BOOLEAN = re.compile(rb"true|false|0|-?[1-9][0-9]*")
+_FLOAT = re.compile(rb"-?[0-9]+(?:\.[0-9]+)?(?:e[-+][0-9]+)?")
 
 type ChangeKind = Literal["added", "changed", "deleted"]
 KINDS: tuple[ChangeKind, ...] = ("added", "changed", "deleted")
@@ -81,9 +81,19 @@ def is_equivalent_to_text(stored: Value | None, text: Value | None) -> bool:
     if stored is None or text is None or stored.content_type != JSON_TYPE:
         return is_same(stored, text)
     literal = stored.raw.strip()
-    if NUMBER_OR_BOOLEAN.fullmatch(literal):
+    if reads_back(literal):
         return text.raw == (b'"%s"' % literal if text.content_type == JSON_TYPE else literal)
     return is_equivalent(stored, text)
+
+
+def reads_back(literal: bytes) -> bool:
+    """Return whether JSON is a number or a boolean that keeps its text when it is parsed.
+
+    ``0.5`` does. A reader gets ``1.10`` as 1.1, and ``1e3`` as 1000.0.
+    """
+    if _FLOAT.fullmatch(literal) and repr(float(literal)).encode() == literal:
+        return True
+    return _INTEGER_OR_BOOLEAN.fullmatch(literal) is not None
 
 
 def without_layout(raw: bytes) -> bytes:
@@ -107,7 +117,7 @@ def count_of(kind: ChangeKind, changes: Iterable[KeyChange]) -> int:
 
 
 class SentKeys:
-    """A bounded summary of the keys that were sent, by which to find the applications' verdicts.
+    """A bounded summary of the keys that were sent, by which to find their mirrors.
 
     ``keys`` has the first ones, and after those one of each further folder. If there are too many
     folders as well, ``rest_prefix`` is the common start of the keys that remain.

@@ -1,15 +1,32 @@
-"""Mutants of take-backs and deploys, and their kit."""
+"""Mutants of deploys, and their kits."""
 
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from kvorum.bulk.deploys import three_way
 from kvorum.bulk.deploys.merging import Deploy
 from kvorum.bulk.planning.reconciling import Reconciler
-from kvorum.node.kv.take_backs import TakeBacks
+from kvorum.client import Client
 from tests.faults.mutants.mutant import Edit, Mutant
+from tests.integration.cli.deploys import sequences
 from tests.integration.cli.deploys.rules import Run
 from tests.integration.cli.deploys.workload import play
+from tests.integration.client.interruptions.node import running_node
+from tests.support.cli.command_line import CommandLine
+from tests.support.cli.team import Team
 
 
 def race_deploys(seed: int) -> None:
     Run(*play(seed)).check()
+
+
+def predict_merges(seed: int) -> None:
+    with TemporaryDirectory() as folder, running_node() as node, Client(node.url) as client:
+        sequences.play(Team(CommandLine(node.url), client, "pay/", Path(folder, "app.json")), seed)
+
+
+def _merge_mutant(name: str, description: str, *edits: Edit) -> Mutant:
+    return Mutant(name, description, ("merges",), edits)
 
 
 def _mutant(name: str, description: str, *edits: Edit) -> Mutant:
@@ -17,37 +34,30 @@ def _mutant(name: str, description: str, *edits: Edit) -> Mutant:
 
 
 DEPLOYS = (
-    _mutant(
-        "take-back-compares-values",
-        "a take-back reverts a colleague's write of an equal value",
-        Edit(TakeBacks, "__init__", "by_revision=True", "by_revision=False"),
+    _merge_mutant(
+        "fix-after-revert-conflicts",
+        "a merge does not write a key that is back at its replaced value",
+        Edit(Deploy, "_base_after", "replaced_by(written)", "{}"),
     ),
-    _mutant(
-        "take-back-ignores-later-deploy",
-        "a take-back resets a key that a later deploy relies on",
-        Edit(TakeBacks, "_has_later_deploy", "return True", "return False"),
+    _merge_mutant(
+        "replaced-values-last-one-deploy",
+        "a deploy forgets the replaced values of the keys that it does not write",
+        Edit(Deploy, "_base_after", "self._earlier.followed_by(", "NO_BASE.followed_by("),
     ),
-    _mutant(
-        "unchanged-deploy-leaves-no-record",
-        "a take-back resets the keys of a deploy that had nothing to write",
-        Edit(Deploy, "_start_unchanged", "if not is_accepted_at(", "if False and is_accepted_at("),
+    _merge_mutant(
+        "advice-writes-other-keys",
+        "the command that settles a conflict also selects keys with a longer name",
+        Edit(Deploy, "_described", "if following.startswith(name)", "if False"),
     ),
-    Mutant(
-        "deploy-misses-take-back",
-        "a deploy writes a plan that a take-back has outdated",
-        ("take-backs",),
-        (Edit(Deploy, "_start", "if has_gap and", "if False and"),),
+    _merge_mutant(
+        "first-merge-refuses-other-keys",
+        "the first merge to a prefix conflicts on a key that the file lacks",
+        Edit(three_way, "_base_of", 'change.kind == "changed"', 'change.kind != "added"'),
     ),
-    Mutant(
-        "deploy-during-take-back",
-        "a deploy relies on keys that a running take-back has yet to reset",
-        ("take-backs",),
-        (Edit(Deploy, "_check_no_take_back", "raise conflicts.", "conflicts."),),
-    ),
-    _mutant(
-        "rejected-file-stays-the-base",
-        "a merge keeps the values that a take-back has restored",
-        Edit(Deploy, "_start", "is_resumed else self._base", "is_resumed else self._deployed"),
+    _merge_mutant(
+        "old-overlap-conflicts",
+        "a merge conflicts on a name that already was a key and a folder",
+        Edit(Deploy, "_check_overlaps", "plan.mod_revisions.keys() - locks", "()"),
     ),
     _mutant(
         "expiry-counts-as-delete",

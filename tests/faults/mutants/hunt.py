@@ -14,7 +14,6 @@ from tests.faults.mutants.kits import EARLY_BOUNDS, KITS, SMALL_BOUNDS
 from tests.faults.mutants.mutant import Mutant, planted
 from tests.faults.mutants.rules_kit import EARLY_RULES, RULES
 from tests.faults.mutants.sharing import RUNS
-from tests.faults.mutants.take_back_kit import RACES
 
 SEEDS_MAX = 200
 SEED_LIMIT_S = 40
@@ -27,7 +26,6 @@ SEEDS_OF = {
     "figure": 1,
     "rules": len(RULES),
     "sharing": len(RUNS),
-    "take-backs": len(RACES),
     "soak": 1,
     "abandoned": 1,
     "accidents": len(SAMPLE),

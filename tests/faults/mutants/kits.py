@@ -11,14 +11,13 @@ from tests.faults.exploration.search import Search
 from tests.faults.exploration.world import World
 from tests.faults.mutants.backup_kit import drill
 from tests.faults.mutants.corruption import corrupt
-from tests.faults.mutants.deploys import race_deploys
+from tests.faults.mutants.deploys import predict_merges, race_deploys
 from tests.faults.mutants.disk_kit import cut_power
 from tests.faults.mutants.rollbacks import check_rollbacks
 from tests.faults.mutants.rules_kit import EARLY_RULES, keep_to
 from tests.faults.mutants.sharing import share
 from tests.faults.mutants.soak_kit import abandon, find_leak
 from tests.faults.mutants.space_kit import compare_teams
-from tests.faults.mutants.take_back_kit import race_take_back
 from tests.faults.mutants.timing import TIMING_KITS
 from tests.faults.mutants.twin_kit import compare
 from tests.faults.mutants.workload_kits import WORKLOAD_KITS
@@ -140,7 +139,7 @@ KITS: Mapping[str, Kit] = {
     "rules": keep_to,
     "rollbacks": check_rollbacks,
     "deploys": race_deploys,
-    "take-backs": race_take_back,
+    "merges": predict_merges,
     "sharing": share,
     **WORKLOAD_KITS,
     **TIMING_KITS,

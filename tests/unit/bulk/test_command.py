@@ -23,8 +23,6 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
         (
             problem_response(404, "key-not-found", "the prefix has no base"),
             key_page([], revision=1),
-            ok(items=[], revision=1, oldestRevision=0, oldestAgeMs=0),  # No take-back is running.
-            ok(verdicts=[]),
             ok(problem="", cursor=""),  # There is room for the result.
             *[ok(succeeded=True, results=[], revision=1, requestId="r")] * 2,  # the checks
             ok(problem="", cursor=""),  # The puts can come first.

@@ -3,6 +3,5 @@
 - ``three_way``: which keys to write, which to keep, and which conflict. It does no I/O.
 - ``bases``: the key in which the cluster stores the last deployed file of a prefix.
 - ``conflicts``: the errors of a merge, and the keys that they list.
-- ``pending``: whether the take-back of an earlier change can still undo a deploy's keys.
 - ``merging``: one deploy, from its plan to its last write.
 """

@@ -11,25 +11,17 @@ The keys and the base therefore cannot change together. A deploy writes the base
 3. It makes the file the base.
 
 If it stops before step 3, the next deploy finds out from the stored keys how far it got.
-
-A take-back is the same in reverse: it records the file as rejected, beside the earlier base, then
-reverts the keys, and then drops the file. Until then, only the keys that still have the file's
-value count as deployed, unless another client has written that value again.
-
-Step 1 also stops the take-back of any earlier change, because a node starts none once the base is
-newer than that change. A take-back that lands between a deploy's plan and its step 1 is in the
-history, where the deploy looks for it before it writes a key. So is one that has further pages to
-write, which no base stops.
 """
 
 from collections.abc import Mapping
-from itertools import batched
+from itertools import batched, islice
 
 import msgspec
 from msgspec import Struct
 
 from kvorum.bulk.deploys.three_way import (
     DIGEST_BYTES,
+    Base,
     Digests,
     after_interruption,
     name_digest,
@@ -45,24 +37,38 @@ from kvorum.schemas.conventions import DEPLOY_BASES
 from kvorum.util.text import printable
 
 KEYS_MAX = 20_000
-"""The most keys of a file. With the old base, its record stays below a value's default limit."""
+"""The most keys of a file."""
+REPLACED_MAX = 5_000
+"""The most keys whose replaced value a record has. It drops those that were written first.
+
+With both limits, a record that has two files stays below the default size limit of a value.
+"""
 
 
 class _Record(Struct, frozen=True, rename="camel", omit_defaults=True):
-    """Packed digests. A deploy of ``unfinished`` has started after ``started_revision``.
+    """The packed digests of a :class:`Base`, in ``base`` and ``replaced``.
 
-    If that file ``is_rejected``, its take-back has started instead, and its own last write was at
-    that revision. 0 means that this is unknown.
+    ``unfinished`` and ``replacing`` are those of a deploy that has started after
+    ``started_revision``. The CLI of 0.17.0 ignores the replaced values, and drops them.
+
+    Only that CLI sets ``is_rejected``. It means that the keys of ``unfinished`` were written up to
+    ``started_revision``, or up to an unknown revision if that is 0, and were then being reverted.
     """
 
     base: bytes
+    replaced: bytes = b""
     unfinished: bytes | None = None
+    replacing: bytes = b""
     started_revision: int = 0
     is_rejected: bool = False
 
 
 def _packed(digests: Digests) -> bytes:
     return b"".join(name + digests[name] for name in sorted(digests))
+
+
+def _packed_first(digests: Digests, count: int) -> bytes:
+    return b"".join(name + digest for name, digest in islice(digests.items(), max(count, 0)))
 
 
 def _unpacked(packed: bytes) -> dict[bytes, bytes]:
@@ -75,22 +81,19 @@ class StoredBase:
 
     def __init__(self, client: ToolClient, prefix: str) -> None:
         """Read the base."""
-        self.key = DEPLOY_BASES + prefix
-        self.client = client
+        self._key = DEPLOY_BASES + prefix
+        self._client = client
         self._record: _Record | None = None
-        self._found: _Record | None = None
-        self.mod_revision = 0
-        """That of the last read or write, or 0 if there is no base."""
+        self._mod_revision = 0  # of the last read or write, or 0 if there is no base
         try:
-            item = client.get(self.key)
-            self.mod_revision = item.mod_revision
+            item = client.get(self._key)
+            self._mod_revision = item.mod_revision
             self._record = msgspec.json.decode(item.raw, type=_Record)
-            self._found = self._record
         except NotFound:
             return
         except msgspec.DecodeError:
             raise StepRejected(
-                f"{printable(self.key)} is not the base of a deploy",
+                f"{printable(self._key)} is not the base of a deploy",
                 hint="Delete that key, and repeat this command.",
             ) from None
 
@@ -101,62 +104,62 @@ class StoredBase:
     @property
     def guard(self) -> Comparison:
         """The condition that no other deploy has started since the last read or write."""
-        return key(self.key).mod_revision == self.mod_revision
+        return key(self._key).mod_revision == self._mod_revision
 
     def is_overtaken(self) -> bool:
         """Read whether ``guard`` would fail now."""
         try:
-            return self.client.get(self.key).mod_revision != self.mod_revision
+            return self._client.get(self._key).mod_revision != self._mod_revision
         except NotFound:
-            return self.mod_revision != 0
+            return self._mod_revision != 0
 
-    @property
-    def before_interruption(self) -> Digests | None:
-        """The base without the writes of an interrupted deploy."""
-        return None if self._record is None else _unpacked(self._record.base)
-
-    def current(self, plan: Plan, file: Digests) -> Digests | None:
+    def current(self, plan: Plan, file: Digests) -> Base | None:
         """Return the base, or None. ``plan`` compares the stored keys with ``file``."""
         record = self._record
-        if record is None or record.unfinished is None:
-            return self.before_interruption
+        if record is None:
+            return None
+        base = Base(_unpacked(record.base), _unpacked(record.replaced))
+        if record.unfinished is None:
+            return base
         stored = dict(file)
         for change in (*plan.changes, *plan.leased_changes):
             with_digest(stored, name_digest(change.key), value_digest(change.old))
-        base, unfinished = _unpacked(record.base), _unpacked(record.unfinished)
+        unfinished = _unpacked(record.unfinished)
         touched = _written_after(plan.mod_revisions, record.started_revision)
-        if not record.is_rejected:
-            return after_interruption(base, unfinished, stored, touched)
-        for name in touched if record.started_revision else ():
-            with_digest(unfinished, name, base.get(name))
-        return after_interruption(base, unfinished, stored, ())
+        if record.is_rejected:  # A key that was written since has been reverted, or edited.
+            for name in touched if record.started_revision else ():
+                with_digest(unfinished, name, base.file.get(name))
+            touched = set()
+        interrupted = Base(unfinished, _unpacked(record.replacing))
+        return after_interruption(base, interrupted, stored, touched, next_file=file)
 
-    def start(self, base: Digests | None, file: Digests, revision: int) -> bool:
-        """Record that ``file`` is about to be written to the keys as of ``revision``."""
-        return self._write(_Record(_packed(base or {}), _packed(file), revision))
+    def start(self, base: Base, deploy: Base, revision: int) -> bool:
+        """Record that ``deploy`` is about to be written to the keys as of ``revision``."""
+        record = _Record(
+            base=_packed(base.file),
+            replaced=_packed_first(base.replaced, REPLACED_MAX - len(deploy.replaced)),
+            unfinished=_packed(deploy.file),
+            replacing=_packed_first(deploy.replaced, REPLACED_MAX),
+            started_revision=revision,
+        )
+        return self._write(record)
 
-    def start_take_back(self, base: Digests | None, file: Digests, revision: int) -> bool:
-        """Record that ``file``, written up to ``revision``, is about to be reverted to ``base``."""
-        return self._write(_Record(_packed(base or {}), _packed(file), revision, is_rejected=True))
-
-    def cancel(self) -> bool:
-        """Put back the record that was read, because the deploy stops before its first key."""
-        return self._write(self._found)
-
-    def set(self, base: Digests | None) -> bool:
+    def set(self, base: Base | None) -> bool:
         """Store a base, or delete it. This writes nothing if it is stored already."""
-        record = None if base is None else _Record(_packed(base))
+        record = None
+        if base is not None:
+            record = _Record(_packed(base.file), _packed_first(base.replaced, REPLACED_MAX))
         return record == self._record or self._write(record)
 
     def _write(self, record: _Record | None) -> bool:
-        operation: Write = delete(self.key) if record is None else put(self.key, record)
+        operation: Write = delete(self._key) if record is None else put(self._key, record)
         with changing_nothing():  # It changes none of the user's keys.
-            done = self.client.txn(when=self.guard, then=operation)
+            done = self._client.txn(when=self.guard, then=operation)
         if done.succeeded:
             self._record = record
-            self.mod_revision = 0 if record is None else done.revision
+            self._mod_revision = 0 if record is None else done.revision
         return done.succeeded
 
 
-def _written_after(mod_revisions: Mapping[str, int], revision: int) -> list[bytes]:
-    return [name_digest(name) for name, written in mod_revisions.items() if written > revision]
+def _written_after(mod_revisions: Mapping[str, int], revision: int) -> set[bytes]:
+    return {name_digest(name) for name, written in mod_revisions.items() if written > revision}

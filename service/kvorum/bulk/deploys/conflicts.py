@@ -7,23 +7,23 @@ from kvorum.bulk.history.past_states import DatedChange
 from kvorum.bulk.key_changes import ChangeKind, KeyChange
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.writing.journal import StepRejected
+from kvorum.schemas.conventions import DEPLOY_BASES
 from kvorum.util.text import counted
-
-_OVERWRITE = "To overwrite all changes in the store, omit --merge and use --replace."
-_LEASES = "A merge writes no key that has a lease or a TTL, so first put such a key without one."
 
 
 class StoreChange(NamedTuple):
     """How the store has changed a key, with its last change if the history has it.
 
     ``difference`` leads from the stored value to the file's. ``overlaps`` is a key of the file that
-    this one is a folder of, or lies below.
+    this one is a folder of, or lies below. It ``is_separate`` if an import can write it alone: no
+    other name in the file starts with its own, and no stored key is its folder or lies below it.
     """
 
     difference: KeyChange
     kind: ChangeKind
     last: DatedChange | None
     has_lease: bool
+    is_separate: bool
     overlaps: str = ""
 
     @property
@@ -34,43 +34,24 @@ class StoreChange(NamedTuple):
 class MergeConflict(StepRejected):
     """The file and the store disagree on ``keys``, or a write has raced with the deploy."""
 
-    def __init__(
-        self, summary: str, keys: Sequence[StoreChange] = (), hint: str = "Deploy again."
-    ) -> None:
-        super().__init__(summary, hint=hint)
+    def __init__(self, summary: str, keys: Sequence[StoreChange] = ()) -> None:
+        super().__init__(summary)
         self.keys = keys
 
 
-def differing(summary: str, keys: Sequence[StoreChange]) -> MergeConflict:
-    """Return the conflict of keys that need the same value on both sides."""
-    if not keys:
-        return MergeConflict(summary)
-    hint = (
-        "Give each of these keys the same value in the file and in the store, and deploy again. "
-        + _OVERWRITE
-    )
-    has_lease = any(change.has_lease for change in keys)
-    return MergeConflict(summary, keys, f"{_LEASES} {hint}" if has_lease else hint)
+class AllDeleted(MergeConflict):
+    """All deployed keys are missing. Without ``base_key``, a merge would write them again."""
+
+    def __init__(self, scope: Scope, keys: Sequence[StoreChange]) -> None:
+        super().__init__(f"no key of the last deploy to {scope} exists any more", keys)
+        self.base_key = DEPLOY_BASES + scope.name
 
 
 def overlapping(keys: Sequence[StoreChange]) -> MergeConflict:
     """Return the conflict of stored keys that would leave a name as both a key and a folder."""
     summary = f"{counted(len(keys), 'key')} of the store would make a name both a key and a folder"
-    hint = "Delete each of these keys, or change the file, and deploy again."
-    has_lease = any(change.has_lease for change in keys)  # A replacement would leave it.
-    return MergeConflict(summary, keys, hint if has_lease else f"{hint} {_OVERWRITE}")
-
-
-def all_deleted(scope: Scope, keys: Sequence[StoreChange]) -> MergeConflict:
-    summary = f"no key of the last deploy to {scope} exists any more"
-    return MergeConflict(summary, keys, "To write the file again, omit --merge and use --replace.")
+    return MergeConflict(summary, keys)
 
 
 def overtaken(scope: Scope) -> MergeConflict:
     return MergeConflict(f"another deploy to {scope} has started meanwhile")
-
-
-def taking_back(scope: Scope, changeset: int) -> MergeConflict:
-    summary = f"the take-back of changeset {changeset} is changing the keys below {scope}"
-    hint = "Deploy again once it has finished. If it was interrupted, wait for a minute."
-    return MergeConflict(summary, hint=hint)

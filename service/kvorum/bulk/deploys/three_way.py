@@ -1,13 +1,17 @@
 """The three-way merge of a file, the stored keys, and their base: the last deployed file.
 
-=========== ===================== ========
-the file    the store             result
-=========== ===================== ========
-any         equal to the file     nothing
-changed     as the base           written
-as the base changed               kept
-changed     changed otherwise     conflict
-=========== ===================== ========
+=========== ====================== ========
+the file    the store              result
+=========== ====================== ========
+any         equal to the file      nothing
+changed     as the base            written
+as the base changed                kept
+changed     at the replaced value  written
+changed     changed otherwise      conflict
+=========== ====================== ========
+
+A key's *replaced value* is the one that it had before the deploy that last wrote it. A revert of
+that deploy restores it, and the commit that corrects the file then takes effect.
 
 A missing key is a value like any other, unless it has expired. An expiry is no client's change, so
 such a key counts as being as the base. Files are compared by digests, so a base has neither names
@@ -21,7 +25,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from kvorum.bulk.key_changes import NUMBER_OR_BOOLEAN, KeyChange, Value, without_layout
+from kvorum.bulk.key_changes import KeyChange, Value, reads_back, without_layout
 from kvorum.bulk.planning.lookups import parents
 from kvorum.client.model import JSON_TYPE
 
@@ -32,6 +36,22 @@ type Digests = Mapping[bytes, bytes]
 
 UNKNOWN = bytes(DIGEST_BYTES)
 """The base of a key that equals no value, so that any difference is a conflict."""
+MISSING = b"\xff" * DIGEST_BYTES
+"""The replaced value of a key that a deploy has added."""
+
+
+class Base(NamedTuple):
+    """A deployed file, and the replaced values of its keys, starting with the newest."""
+
+    file: Digests
+    replaced: Digests
+
+    def followed_by(self, deploy: Base) -> Base:
+        """Return the base after another deploy. It updates only the replaced values that it has."""
+        return Base(deploy.file, {**deploy.replaced, **self.replaced, **deploy.replaced})
+
+
+NO_BASE = Base({}, {})
 
 
 def name_digest(key: str) -> bytes:
@@ -51,7 +71,7 @@ def _has_digest(value: Value | None, digest: bytes | None, *, has_only_strings: 
     if value is None:
         return digest is None
     kind, content = _content_of(value)
-    if has_only_strings and NUMBER_OR_BOOLEAN.fullmatch(content):
+    if has_only_strings and reads_back(content):
         return digest in (_digest(b"text", content), _digest(b"json", content))
     return digest == _digest(kind, content)
 
@@ -79,6 +99,14 @@ def digests_of(values: Mapping[str, Value]) -> dict[bytes, bytes]:
     return {name: digest for name, digest in pairs if digest}
 
 
+def replaced_by(changes: Iterable[KeyChange]) -> dict[bytes, bytes]:
+    """Return the values that a deploy's changes replace. If a key is repeated, the first counts."""
+    replaced: dict[bytes, bytes] = {}
+    for change in changes:
+        replaced.setdefault(name_digest(change.key), value_digest(change.old) or MISSING)
+    return replaced
+
+
 def with_digest(digests: dict[bytes, bytes], name: bytes, digest: bytes | None) -> None:
     """Set the digest of a key, or remove the key if that is None."""
     if digest is None:
@@ -98,24 +126,27 @@ class Merged(NamedTuple):
 def merge(
     differences: Iterable[KeyChange],
     leased: Iterable[KeyChange],
-    base: Digests | None,
+    base: Base | None,
     *,
     expired: Container[str],
     has_only_strings: bool,
 ) -> Merged:
     """Decide on each difference. Those in ``leased`` have a lease, and are never written.
 
-    Without a base, only a missing key is known to have no change of its own. A key with a lease
+    Without a base, a key that only one side has counts as added by that side. A key with a lease
     never counts as equal to the file, because it would lose the file's value with that lease.
     """
     merged = Merged([], [], [])
     has_digest = partial(_has_digest, has_only_strings=has_only_strings)
     for change in differences:
         earlier = _base_of(change, base)
+        replaced = (base or NO_BASE).replaced.get(name_digest(change.key), UNKNOWN)
         if change.key in expired or has_digest(change.old, earlier):
             merged.written.append(change)
         elif has_digest(change.new, earlier):
             merged.kept.append(change)
+        elif has_digest(change.old, None if replaced == MISSING else replaced):
+            merged.written.append(change)
         else:
             merged.conflicts.append(change)
     for change in leased:
@@ -128,42 +159,59 @@ def merge(
     return merged
 
 
-def _base_of(change: KeyChange, base: Digests | None) -> bytes | None:
+def _base_of(change: KeyChange, base: Base | None) -> bytes | None:
     if base is None:
-        return None if change.old is None else UNKNOWN
-    return base.get(name_digest(change.key))
+        return UNKNOWN if change.kind == "changed" else None
+    return base.file.get(name_digest(change.key))
 
 
-def overlaps(of_store: Iterable[str], of_file: Iterable[str], prefix: str) -> dict[str, str]:
-    """Return the keys of the store that are a folder of a key of the file, or lie below one.
+def new_overlaps(
+    extra: Iterable[str], added: Iterable[str], stored: Iterable[str], prefix: str
+) -> dict[str, str]:
+    """Return the keys with which a deploy would make a name both a key and a folder.
 
-    Each has one such key of the file. A key that ends in "/" marks a folder, and never counts.
+    ``extra`` are the keys that stay only in the store, and each result has one key that the deploy
+    has ``added``. A name that is both among the ``stored`` keys already does not count. Neither
+    does a key that ends in "/", which marks a folder.
     """
-    names = {key for key in of_file if not key.endswith("/")}
+    names = set(_without_markers(added))
     children = {parent: key for key in sorted(names) for parent in parents(key, prefix)}
+    for key in _without_markers(stored):
+        for parent in parents(key, prefix):
+            children.pop(parent, None)
     found = {}
-    for key in of_store:
+    for key in _without_markers(extra):
         above = (parent for parent in parents(key, prefix) if parent in names)
-        if not key.endswith("/") and (other := children.get(key) or next(above, None)):
+        if other := children.get(key) or next(above, None):
             found[key] = other
     return found
 
 
+def _without_markers(keys: Iterable[str]) -> Iterable[str]:
+    return (key for key in keys if not key.endswith("/"))
+
+
 def after_interruption(
-    base: Digests, file: Digests, stored: Digests, touched: Iterable[bytes]
-) -> dict[bytes, bytes]:
-    """Return the base that a deploy of ``file`` has left, which may have stopped at any point.
+    base: Base, deploy: Base, stored: Digests, touched: Container[bytes], *, next_file: Digests
+) -> Base:
+    """Return the base that ``deploy`` has left, which may have stopped at any point.
 
     ``touched`` are the stored keys that were written since it started. If such a key lacks the
     file's value, it was changed by hand, but it is unknown whether that was before or after the
-    deploy wrote it.
+    deploy wrote it. The order does not matter if the key has its value from before the deploy, and
+    ``next_file`` changes it again: it then follows that file.
     """
-    settled = dict(base)
-    unsure = set(touched)
-    for name in base.keys() | file.keys():
-        wanted = file.get(name)
-        if stored.get(name) == wanted:
-            with_digest(settled, name, wanted)
-        elif name in unsure and base.get(name) != wanted:
-            settled[name] = UNKNOWN
-    return settled
+    file, earlier = dict(base.file), dict(base.replaced)
+    written = set()
+    for name in base.file.keys() | deploy.file.keys() | deploy.replaced.keys():
+        wanted = deploy.file.get(name)
+        is_edited = name in touched and base.file.get(name) != wanted
+        is_reverted = is_edited and stored.get(name) == deploy.replaced.get(name, UNKNOWN)
+        if stored.get(name) == wanted or (is_reverted and next_file.get(name) != wanted):
+            with_digest(file, name, wanted)
+            written.add(name)
+        elif is_edited:
+            file[name] = UNKNOWN
+            earlier.pop(name, None)
+    replaced = {name: digest for name, digest in deploy.replaced.items() if name in written}
+    return Base(file, earlier).followed_by(Base(file, replaced))

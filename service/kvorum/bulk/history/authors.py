@@ -1,12 +1,11 @@
 """The last change of each key, for the commands that name whose work they keep or overwrite."""
 
 import time
-from collections.abc import Collection, Container, Iterable, Iterator
+from collections.abc import Collection, Container
 
 from kvorum.bulk.history.past_states import ChangeHistory, DatedChange
 from kvorum.bulk.selection import Scope
 from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.verdicts import taken_back_by
 
 _BY_NAME_MAX = 20
 """Up to this many keys are looked up by name, instead of in the history of their whole prefix."""
@@ -21,7 +20,7 @@ def last_changes(
 ) -> dict[str, DatedChange]:
     """Return the newest change in the history of each of ``keys``, or of all keys in ``scope``.
 
-    A write of the value that a key had is no change, and neither is one that was taken back.
+    A write of the value that a key had is no change.
     """
     if keys is not None and len(keys) <= _BY_NAME_MAX:
         searches = [(Scope(key, is_prefix=False), 1) for key in keys]
@@ -35,7 +34,7 @@ def last_changes(
             for past in ChangeHistory(client, searched, time.time).read(values=False)
             if not past.is_unchanged and past.revision not in skipped_revisions
         )
-        for past in _without_taken_back(changes):
+        for past in changes:
             key = past.change.key
             if key not in found and (keys is None or key in keys):
                 found[key] = past
@@ -43,24 +42,3 @@ def last_changes(
                 if not missing:
                     break
     return found
-
-
-def _without_taken_back(changes: Iterable[DatedChange]) -> Iterator[DatedChange]:
-    """Skip each take-back, and the writes of the same user that it has undone. Newest are first."""
-    take_backs: dict[str, DatedChange] = {}  # by key, until a change outside its changeset
-    matched: set[str] = set()
-    for past in changes:
-        key = past.change.key
-        if take_back := take_backs.get(key):
-            if (past.changeset, past.user) == (taken_back_by(take_back.message), take_back.user):
-                matched.add(key)
-                continue
-            del take_backs[key]
-            if key not in matched:
-                yield take_back
-            matched.discard(key)
-        if taken_back_by(past.message):
-            take_backs[key] = past
-        else:
-            yield past
-    yield from (past for key, past in take_backs.items() if key not in matched)

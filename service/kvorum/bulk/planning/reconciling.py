@@ -172,10 +172,6 @@ class Reconciler:
         self._continued = number
         self._on_batch = on_batch
 
-    @property
-    def is_resumed(self) -> bool:
-        return bool(self._continued)
-
     def plan(self) -> Plan:
         """Compare the stored keys with the wanted ones. Raises ``ToolError``."""
         missing, spool = dict(self._wanted), Spool()

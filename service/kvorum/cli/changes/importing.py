@@ -9,6 +9,7 @@ from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
 from kvorum.bulk.settings_types.validating import Validators
 from kvorum.cli.changes.merges import (
+    SettlingCommands,
     blocked_failure,
     conflict_failure,
     kept_lines,
@@ -36,6 +37,7 @@ from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
+from kvorum.client.errors import Full
 from kvorum.client.tool_client import ToolClient
 from kvorum.util import shell
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -134,7 +136,10 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
         except MergeConflict as error:
             has_written = run.journal.may_have_changed
-            raise conflict_failure(error, has_written=has_written, values=values) from error
+            commands = SettlingCommands(arguments, None if source.is_transient else file)
+            raise conflict_failure(
+                error, commands, has_written=has_written, values=values
+            ) from error
         finally:
             reporter.finish()
         if not as_json:
@@ -142,6 +147,9 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
         _check_verdicts(result, source.folder, arguments, run)
+    if result.shortage:
+        console.flush()
+        raise Full(result.shortage)
     if result.blocked:
         console.flush()
         raise blocked_failure(result.blocked, values=values)
@@ -178,7 +186,6 @@ def _check_verdicts(
                 keys=sent.keys,
                 prefix=sent.rest_prefix,
                 run=run,
-                taking_back=partial(result.taking_back, client),
                 print_result=print_undo,
             )
         return

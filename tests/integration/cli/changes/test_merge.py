@@ -1,124 +1,22 @@
 """`kvorum import --merge`, and what a plain --replace names, against a real node."""
 
 import json
-import random
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 
 import pytest
 
-from kvorum.bulk.deploys import merging, pending
-from kvorum.bulk.formats.source import Source, SourceOptions
-from kvorum.bulk.importing import FileImport, ImportOptions
+from kvorum.bulk.deploys import bases, merging
 from kvorum.bulk.planning import reconciling
-from kvorum.bulk.writing.journal import Journal, current_revision
-from kvorum.cli.progress import ConsoleReporter
-from kvorum.cli.stdio import Console, Exit
+from kvorum.cli.stdio import Exit
 from kvorum.client import Client
-from kvorum.client.errors import Conflict, PermissionDenied
-from kvorum.client.tool_client import ToolClient
-from kvorum.schemas.verdicts import take_back_message
-from tests.support.cli.command_line import TIMEOUT_S, CommandLine, Ran, Terminal, pasted
+from kvorum.client.errors import PermissionDenied
+from kvorum.schemas.conventions import DEPLOY_BASES
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine, pasted
+from tests.support.cli.team import Killed, Team, Values, before_write, kill
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
-from tests.support.wait import eventually
-
-type Values = dict[str, object]
-
-
-@dataclass
-class Team:
-    """A prefix, with a file that is deployed to it."""
-
-    kvorum: CommandLine
-    client: Client
-    prefix: str
-    file: Path
-
-    def replace(self, values: Values, *options: str, code: int | None = 0) -> Ran:
-        return self.load("app.json", json.dumps(values), "--replace", *options, code=code)
-
-    def merge(self, values: Values, *options: str, code: int | None = 0) -> Ran:
-        return self.load("app.json", json.dumps(values), "--merge", *options, code=code)
-
-    def load(self, name: str, text: str, *options: str, code: int | None = 0) -> Ran:
-        file = self.file.with_name(name)
-        file.write_text(text)
-        return self.kvorum("import", str(file), "--prefix", self.prefix, *options, code=code)
-
-    def expire(self, *names: str) -> None:
-        """Override keys with a TTL, and wait for its end."""
-        for name in names:
-            self.client.put(self.prefix + name, "override", ttl_s=1)
-        eventually("the expiry", lambda: not self.stored.keys() & set(names))
-
-    def edit(self, name: str, value: object, message: str = "") -> None:
-        """Write a key by hand, or delete it if the value is None."""
-        if value is None:
-            self.client.delete(self.prefix + name, message=message)
-        else:
-            self.client.put(self.prefix + name, value, message=message)
-
-    def take_back(self, values: Values) -> None:
-        """Deploy a file, and undo that as after an application has rejected it."""
-        self.file.write_text(json.dumps(values))
-        journal, stream = Journal(), Terminal()
-        connect = partial(
-            ToolClient, endpoints=self.kvorum.environ["KVORUM_ENDPOINT"], timeout_s=TIMEOUT_S
-        )
-        result = FileImport(
-            Source(str(self.file), SourceOptions(prefix=self.prefix), stream),
-            ImportOptions(batch=1, parallel=1, replace=True, merge=True, again=True),
-            connect,
-            ConsoleReporter(Console(stream, stream, stream)),
-            journal,
-        ).run()
-        with connect() as client, result.taking_back(client):
-            client.revert(journal.changeset.number)
-
-    @property
-    def stored(self) -> Values:
-        items = self.client.range(prefix=self.prefix)
-        return {item.key.removeprefix(self.prefix): item.value for item in items}
-
-    @property
-    def revision(self) -> int:
-        return current_revision(self.client, self.prefix)
-
-
-@pytest.fixture
-def team(node: NodeProcess, kvorum: CommandLine, own: str, tmp_path: Path) -> Iterator[Team]:
-    with Client(node.url, timeout_s=TIMEOUT_S) as client:
-        yield Team(kvorum, client, own, tmp_path / "app.json")
-
-
-@contextmanager
-def before_write(number: int, action: Callable[[], None]) -> Iterator[None]:
-    """Call ``action`` before a command's write with this number. The first is that of the base."""
-    original, count = ToolClient.txn, 0
-
-    def txn(client: ToolClient, **parts):
-        nonlocal count
-        if "when" in parts:
-            count += 1
-            if count == number:
-                action()
-        return original(client, **parts)
-
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(ToolClient, "txn", txn)
-        yield
-
-
-class Killed(BaseException):
-    """Ends a command without its handlers."""
-
-
-def kill() -> None:
-    raise Killed
 
 
 def test_changes_by_hand_are_kept_and_named(team: Team) -> None:
@@ -151,6 +49,7 @@ def test_changes_by_hand_are_kept_and_named(team: Team) -> None:
 def test_a_conflict_writes_nothing(
     team: Team, edited: object, wanted: Values, options: tuple[str, ...]
 ) -> None:
+    team.merge({"a": 0, "b": 1})
     team.merge({"a": 1, "b": 1})
     team.edit("a", edited, "why")
     before = team.revision
@@ -159,28 +58,53 @@ def test_a_conflict_writes_nothing(
     assert ("(why)" in error, "nothing was changed" in error, team.revision) == (True, True, before)
 
 
-def test_without_a_base_each_difference_is_a_conflict(team: Team) -> None:
+def test_a_first_merge_keeps_other_keys_and_conflicts_on_other_values(team: Team) -> None:
     team.replace({"same": 1, "other": 1, "extra": 1})
-    file = {"same": 1, "other": 2, "new": 1}
-    error = json.loads(team.merge(file, "-o", "json", code=Exit.CONFLICT).err)
-    assert [each["key"].removeprefix(team.prefix) for each in error["conflicts"]] == [
-        "extra",
-        "other",
-    ]
-    team.replace(file)
-    team.merge(file)
+    assert list(team.conflicts({"same": 1, "other": 2, "new": 1})) == ["other"]
+    assert f"! {team.prefix}extra: kept" in team.merge({"same": 1, "other": 1, "new": 1}).out
     team.merge({"same": 2})
-    assert team.stored == {"same": 2}
+    assert team.stored == {"same": 2, "extra": 1}
 
 
-def test_a_revert_by_hand_stays_but_a_deploy_that_was_taken_back_does_not_count(team: Team) -> None:
-    team.merge({"a": 1})
-    team.take_back({"a": 2})
-    undo = team.merge({"a": 2}, "-o", "json").json["undo"]
-    assert team.stored == {"a": 2}
-    team.kvorum(*pasted(undo))
-    team.merge({"a": 2})
-    assert team.stored == {"a": 1}
+@pytest.mark.parametrize("option", ["--merge", "--replace"])
+@pytest.mark.parametrize(("good", "bad"), [({"a": 1}, {"a": 0}), ({}, {"a": 0}), ({"a": 1}, {})])
+def test_a_reverted_key_stays_until_the_file_changes_it(
+    team: Team, option: str, good: Values, bad: Values
+) -> None:
+    team.merge(good | {"b": 1})
+    team.paste(team.load("app.json", json.dumps(bad | {"b": 1}), option, "-o", "json").json["undo"])
+    team.merge(bad | {"b": 2})
+    assert team.stored == good | {"b": 2}
+    team.merge({"a": 20, "b": 2})
+    assert team.stored == {"a": 20, "b": 2}
+
+
+def test_only_the_latest_replaced_values_are_recorded(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(bases, "REPLACED_MAX", 2)
+    file: Values = dict.fromkeys("abc", 1)
+    team.merge(file)
+    for name in "bac":
+        file[name] = 2
+        team.paste(team.merge(file, "-o", "json").json["undo"])
+    assert list(team.conflicts(dict.fromkeys("abc", 3))) == ["b"]
+
+
+def test_the_advice_of_a_conflict_changes_only_its_keys(team: Team) -> None:
+    options = ("--merge", "--flatten")
+    team.load("app.yaml", "db: {pool: 1}\nrate: 1\nrate_max: 1\ngone: 1\nopen: true", *options)
+    for name in ("db/pool", "rate", "rate_max", "gone", "open", "password"):
+        team.edit(name, 2)
+    file = "db: {pool: 3}\nrate: '3'\nrate_max: 1\nopen: true"
+    error = team.load("app.yaml", file, *options, code=Exit.CONFLICT).err
+    commands = [line.strip() for line in error.splitlines() if line.startswith("    kvorum ")]
+    assert "--replace" not in error
+    assert commands[2] == f"kvorum put {team.prefix}rate --string <VALUE>"
+    for command in commands:
+        team.paste(command.replace("<VALUE>", "3"))
+    team.load("app.yaml", file, *options)
+    assert team.stored == {"db/pool": 3, "rate": "3", "rate_max": 2, "open": 2, "password": 2}
 
 
 def test_a_key_with_a_lease_is_never_written(team: Team) -> None:
@@ -196,8 +120,8 @@ def test_a_value_that_only_a_lease_holds_is_not_deployed(team: Team) -> None:
     team.merge({"a": 1})
     team.client.put(f"{team.prefix}b", 2, ttl_s=600)
     error = team.merge({"a": 1, "b": 2}, code=Exit.CONFLICT).err
-    assert ("; it has a lease" in error, "put such a key without one" in error) == (True, True)
-    team.edit("b", 2)
+    assert ("; it has a lease" in error, "still needs its command" in error) == (True, True)
+    team.paste(team.conflicts({"a": 1, "b": 2})["b"])
     team.merge({"a": 1, "b": 2})
 
 
@@ -235,10 +159,11 @@ def test_a_prefix_that_was_deleted_is_a_conflict(team: Team, file: Values) -> No
     team.merge({"a": 1, "b": 1})
     team.kvorum("del", "--prefix", team.prefix)
     team.edit("extra", 1)
-    assert "omit --merge" in team.merge(file, code=Exit.CONFLICT).err
+    *_, command, _ = team.merge(file, code=Exit.CONFLICT).err.splitlines()
     assert team.stored == {"extra": 1}
-    team.replace(file)
+    team.paste(command)
     team.merge(file)
+    assert team.stored == file | {"extra": 1}
 
 
 @pytest.mark.parametrize(
@@ -257,6 +182,14 @@ def test_a_name_that_would_be_a_key_and_a_folder_is_a_conflict(
     assert team.stored == {"a": 1, by_hand: 5}
 
 
+def test_a_name_that_already_is_a_key_and_a_folder_is_no_conflict(team: Team) -> None:
+    team.merge({"a": 1, "db/port": 1, "cache": 1})
+    team.edit("db", 1)
+    team.edit("cache/size", 1)
+    team.merge({"a": 2, "db/port": 2, "db/host": 2, "cache": 2})
+    assert team.stored == {"a": 2, "db/port": 2, "db/host": 2, "cache": 2, "db": 1, "cache/size": 1}
+
+
 def test_a_file_may_turn_its_own_key_into_a_folder(team: Team) -> None:
     team.merge({"cache": 1, "job": 1})
     lease = team.client.leases.grant(600).id
@@ -268,6 +201,7 @@ def test_a_file_may_turn_its_own_key_into_a_folder(team: Team) -> None:
 
 
 def test_a_conflict_shows_both_values_only_on_request(team: Team) -> None:
+    team.edit("b", 1)
     team.merge({"a": 1, "b": 1, "c": 1})
     team.edit("a", 987)
     team.edit("b", None)
@@ -303,6 +237,38 @@ def test_a_format_with_only_strings_equals_numbers_and_booleans(
     assert team.stored == {f"{folder}limit": 50, f"{folder}open": False}
     load("60", "--merge")
     assert team.stored[f"{folder}limit"] in ("60", b"60")
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ("0.5", 0.5),
+        ("-7", -7),
+        ("1.10", "1.10"),
+        ("1e3", "1e3"),
+        ("-0", "-0"),
+        ("1e+999", "1e+999"),
+    ],
+)
+def test_text_equals_only_a_number_that_reads_back_as_that_text(
+    team: Team, text: str, expected: object
+) -> None:
+    team.kvorum("put", "--json", f"{team.prefix}V", "--", text)
+    team.load("a.env", f"V={text}", "--merge", code=0 if text != expected else Exit.CONFLICT)
+    team.load("a.env", f"V={text}", "--replace")
+    assert team.stored == {"V": expected}
+
+
+@pytest.mark.parametrize("options", [(), ("--replace",), ("--merge",)])
+def test_a_dry_run_lists_its_changes_before_it_fails_for_a_quota(
+    team: Team, options: tuple[str, ...]
+) -> None:
+    team.kvorum("quota", "set", team.prefix, "--bytes", "1KiB")
+    file = json.dumps({"a": "x" * 2000})
+    ran = team.load("a.json", file, *options, "--dry-run", "--exit-code", code=Exit.FAILED)
+    assert (ran.lines[0], "quota" in ran.err) == (f"+ {team.prefix}a", True)
+    ran = team.load("a.json", file, *options, "--dry-run", "-o", "json", code=Exit.FAILED)
+    assert (len(ran.json["changes"]), json.loads(ran.err)["kind"]) == (1, "full")
 
 
 def test_kept_keys_do_not_count_as_imported(team: Team) -> None:
@@ -389,67 +355,20 @@ def test_a_large_replacement_stops_once_a_later_deploy_has_started(team: Team, w
     assert team.stored == later
 
 
-def begin_take_back(team: Team, rejected: Values) -> int:
-    """Change "a" and the ``rejected`` keys in one changeset, and take back only "a"."""
-    change = team.client.changeset()
-    for name, value in ({"a": -1} | rejected).items():
-        if value is None:
-            team.client.delete(team.prefix + name, changeset=change)
-        else:
-            team.client.put(team.prefix + name, value, changeset=change)
-    team.edit("a", 1, take_back_message(change.number))
-    return change.number
-
-
-@pytest.mark.parametrize("option", ["--replace", "--merge"])
-@pytest.mark.parametrize("rejected", [{"b": 2}, {"b": None}])
-def test_a_deploy_does_not_start_between_the_pages_of_a_take_back(
-    team: Team, option: str, rejected: Values
+@pytest.mark.parametrize("is_reverted", [False, True])
+def test_a_base_that_an_earlier_release_has_left_during_a_revert_is_read(
+    team: Team, is_reverted: bool
 ) -> None:
-    team.load("app.json", '{"a": 1, "b": 1}', option)
-    number = begin_take_back(team, rejected)
-    file = present({"a": 1} | rejected)
-    error = team.load("app.json", json.dumps(file), option, code=Exit.CONFLICT).err
-    assert f"take-back of changeset {number}" in error
-    team.client.revert(number)
-    team.load("app.json", json.dumps(file), "--replace")
-    assert team.stored == file
-
-
-def test_a_take_back_just_before_a_deploy_writes_its_base_is_a_conflict(team: Team) -> None:
-    team.merge({"a": 1, "b": 1})
-    with before_write(1, lambda: team.edit("a", 0, take_back_message(1))):
-        assert "was taken back" in team.merge({"a": 1, "b": 2}, code=Exit.CONFLICT).err
-    assert team.stored == {"a": 0, "b": 1}
-
-
-def test_a_take_back_that_has_stopped_does_not_block_deploys(
-    team: Team, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    team.merge({"a": 1, "b": 1})
-    begin_take_back(team, {"b": 2})
-    monkeypatch.setattr(pending, "STALLED_AFTER_S", 0)
-    team.merge({"a": 1, "b": 2})
-
-
-def test_a_key_that_a_take_back_cannot_restore_does_not_block_deploys(team: Team) -> None:
-    team.edit("a", 1)
-    team.client.put(f"{team.prefix}b", 1, ttl_s=60)
-    begin_take_back(team, {"b": 2})
-    team.replace({"a": 1, "b": 2})
-
-
-def test_an_equal_write_is_kept_although_a_take_back_is_unfinished(team: Team) -> None:
-    team.merge({"on": True, "rate": 1})
-
-    def turn_off_and_stop() -> None:
-        team.edit("on", False)
-        kill()
-
-    with before_write(5, turn_off_and_stop), pytest.raises(Killed):
-        team.take_back({"on": False, "rate": -1})
-    team.merge({"on": True, "rate": 2})
-    assert team.stored == {"on": False, "rate": 2}
+    base_key = DEPLOY_BASES + team.prefix
+    team.merge({"a": 1})
+    earlier = team.client.value(base_key)["base"]
+    revision = team.merge({"a": 2}, "-o", "json").json["revision"]
+    record = {"base": earlier, "unfinished": team.client.value(base_key)["base"]}
+    team.client.put(base_key, record | {"startedRevision": revision, "isRejected": True})
+    if is_reverted:
+        team.client.revert(revision)
+    team.merge({"a": 3})
+    assert team.stored == {"a": 3}
 
 
 def test_a_large_deploy_that_is_interrupted_finishes_in_one_changeset(team: Team) -> None:
@@ -474,6 +393,15 @@ def test_a_switch_that_is_turned_off_after_an_interrupted_deploy_stays_off(team:
     assert team.stored == {"on": False}
 
 
+def test_a_fix_follows_the_revert_of_an_interrupted_deploy(team: Team) -> None:
+    team.merge({"pool": 10})
+    with before_write(3, kill), pytest.raises(Killed):
+        team.merge({"pool": 0})
+    team.client.revert(team.revision)
+    team.merge({"pool": 20})
+    assert team.stored == {"pool": 20}
+
+
 def test_a_race_after_the_first_transaction_reports_the_writes(
     team: Team, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -491,7 +419,7 @@ def test_a_file_beyond_the_limit_has_no_base(team: Team, monkeypatch: pytest.Mon
     team.merge({"a": 1})
     assert "--merge takes 1" in team.merge({"a": 1, "b": 1}, code=Exit.FAILED).err
     assert "the next --merge has none" in team.replace({"a": 2, "b": 1}).err
-    assert "has no deploy yet" in team.merge({"a": 2}, code=Exit.CONFLICT).err
+    assert "has no deploy yet" in team.merge({"a": 3}, code=Exit.CONFLICT).err
 
 
 @dataclass
@@ -585,141 +513,3 @@ def test_the_base_has_the_permissions_of_its_prefix_and_authors_are_named(tmp_pa
         assert sorted(preview.lines[:2]) == sorted(named)
         assert ci(*words, "--dry-run", stdin=file).lines[:2] == named
         assert ci(*words, stdin=file).lines[:2] == named
-
-
-# --- A model ---------------------------------------------------------------------------------
-
-NAMES = "abcde"
-STEPS = ("edit", "ttl", "interrupt", "take back", "replace", *("revert", "merge") * 2)
-UNSURE = object()
-
-type States = dict[str, tuple[object, int]]
-"""The value of each key, and the revision that gave it its TTL, or 0."""
-type Changeset = tuple[int, States, States]
-"""A changeset's number, and the states before and after it."""
-
-
-class Model:
-    """The rules of a merge on plain dictionaries. None stands for a missing key."""
-
-    def __init__(self) -> None:
-        self.stored = dict.fromkeys(NAMES)
-        self.ttls = dict.fromkeys(NAMES, 0)
-        self.base: dict[str, object] = dict.fromkeys(NAMES)
-        self.unfinished: Values | None = None
-        self.touched: set[str] = set()
-
-    @property
-    def states(self) -> States:
-        return {name: (self.stored[name], self.ttls[name]) for name in NAMES}
-
-    def edit(self, name: str, value: object, ttl: int = 0) -> None:
-        self.stored[name] = value
-        self.ttls[name] = ttl
-        self.touched.add(name)
-
-    def revert(self, old: States, new: States) -> None:
-        for name, state in self.states.items():
-            if state == new[name] != old[name]:
-                self.edit(name, *old[name])
-
-    def settled_base(self) -> dict[str, object]:
-        base = dict(self.base)
-        for name, wanted in (self.unfinished or {}).items():
-            if self.stored[name] == wanted:
-                base[name] = wanted
-            elif name in self.touched and self.stored[name] is not None and base[name] != wanted:
-                base[name] = UNSURE
-        return base
-
-    def plan(self, file: Values) -> list[str] | None:
-        """Return the keys to write, or None for a conflict."""
-        base = self.settled_base()
-        if any(self.ttls[name] and file[name] not in (None, base[name]) for name in NAMES):
-            return None
-        of_base = [name for name in NAMES if base[name] is not None]
-        if not any(self.stored[name] for name in of_base) and any(map(file.get, of_base)):
-            return None
-        changed = [name for name in self.differing(file) if file[name] != base[name]]
-        return changed if all(self.stored[name] == base[name] for name in changed) else None
-
-    def differing(self, file: Values) -> list[str]:
-        return [name for name in NAMES if file[name] != self.stored[name] and not self.ttls[name]]
-
-    def replaced(self, file: Values) -> list[str]:
-        return self.differing(file) + [name for name in NAMES if self.ttls[name] and file[name]]
-
-    def finish(self, file: Values, written: list[str]) -> None:
-        self.stored |= {name: file[name] for name in written}
-        self.ttls |= dict.fromkeys(written, 0)
-        self.base, self.unfinished = dict(file), None
-
-
-def present(values: Values) -> Values:
-    return {name: value for name, value in values.items() if value is not None}
-
-
-@pytest.mark.parametrize("seed", range(4))
-def test_merges_match_a_model_through_edits_ttls_locks_reverts_and_interruptions(
-    team: Team, seed: int, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(reconciling, "CHANGES_MAX", 2)  # Most deploys take several transactions.
-    chance, model = random.Random(seed), Model()
-    file: Values = dict.fromkeys(NAMES, 1)
-    team.merge(file)
-    model.finish(file, list(NAMES))
-    lease = team.client.leases.grant(600).id
-    lock = team.client.put(f"{team.prefix}lock/{lease}", 0, lease=lease).revision
-    last: Changeset | None = None
-    for _ in range(60):
-        step, name = chance.choice(STEPS), chance.choice(NAMES)
-        if step == "ttl":
-            old, value = model.states, chance.choice([1, 2, 3])
-            revision = team.client.put(team.prefix + name, value, ttl_s=600).revision
-            model.edit(name, value, revision)
-            last = revision, old, model.states
-        elif step == "edit":
-            name = max(NAMES, key=lambda each: (model.ttls[each], each == name))  # It ends a TTL.
-            value = chance.choice([1, 2, 3] if model.stored[name] is None else [1, 2, 3, None])
-            team.edit(name, value)
-            model.edit(name, value)
-        elif step == "revert" and last:
-            (changeset, old, new), last = last, None
-            with suppress(Conflict):  # All of its keys have changed since.
-                team.client.revert(changeset)
-            model.revert(old, new)
-        elif step != "revert":
-            changed = chance.sample(NAMES, chance.randrange(5))
-            file = file | {name: chance.choice([1, 2, 3, None]) for name in changed}
-            file["a"] = file["a"] or 1  # An empty file is rejected.
-            last = deploy(team, model, step, file, chance) or last
-        assert team.stored == present(model.stored) | {f"lock/{lease}": 0}, step
-    assert team.client.get(f"{team.prefix}lock/{lease}").mod_revision == lock
-
-
-def deploy(
-    team: Team, model: Model, step: str, file: Values, chance: random.Random
-) -> Changeset | None:
-    """Run one kind of deploy on the node and the model. Describe its changeset if it finishes."""
-    written = model.replaced(file) if step == "replace" else model.plan(file)
-    if written is None:
-        team.merge(present(file), code=Exit.CONFLICT)
-    elif step == "take back" and written:
-        team.take_back(present(file))
-        model.base, model.unfinished = model.settled_base(), None
-    elif step == "interrupt" and written:
-        batches = chance.randrange((len(written) + 1) // 2 + 1)
-        with before_write(batches + 2, kill), pytest.raises(Killed):
-            team.merge(present(file), "--again")
-        model.base, model.unfinished, model.touched = model.settled_base(), file, set()
-        stored = team.stored
-        done = [name for name in written if stored.get(name) == file[name]]
-        assert len(done) == min(2 * batches, len(written))
-        model.stored |= {name: file[name] for name in done}
-    else:
-        old = model.states
-        run = team.replace if step == "replace" else team.merge
-        undo = run(present(file), "--again", "-o", "json").json["undo"]
-        model.finish(file, written)
-        return (int(pasted(undo)[1]), old, model.states) if written else None
-    return None
