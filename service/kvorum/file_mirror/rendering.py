@@ -2,14 +2,22 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX
-from kvorum.bulk.formats.writers import env_line
-from kvorum.bulk.settings_types.documents import Document, InvalidSettings, json_text
+from kvorum.bulk.formats.writers import env_line, env_warning
+from kvorum.bulk.settings_types.documents import (
+    Document,
+    InvalidSettings,
+    is_registration,
+    json_text,
+)
 from kvorum.client.model import KeyValue
+from kvorum.client.typed_settings.key_tree import KeyPath
 from kvorum.schemas.verdicts import Remark
+from kvorum.util.cpu_limit import VALIDATION_CPU_S, cpu_limit
 from kvorum.util.sizes import size_text
+from kvorum.util.text import printable
 lazy from kvorum.bulk.formats.yaml_export import yaml_of_json
 
 if TYPE_CHECKING:  # A dataclass reads its annotations, which would load lazy imports.
@@ -17,6 +25,12 @@ if TYPE_CHECKING:  # A dataclass reads its annotations, which would load lazy im
     from kvorum.file_mirror.templates import Template
 
 FORMATS = ("json", "yaml", "env")
+_UNSAFE = "the template prints its semicolon, brace, quote or backslash without tojson or safe"
+
+
+class Rendered(NamedTuple):
+    content: bytes
+    warnings: list[Remark]
 
 
 @dataclass(frozen=True)
@@ -28,26 +42,61 @@ class Renderer:
     schema: Schema | None = None
     allows_empty: bool = False
 
-    def render(self, items: Iterable[KeyValue]) -> bytes:
-        """Return the file's content, or raise ``InvalidSettings``."""
+    def render(self, items: Iterable[KeyValue]) -> Rendered:
+        """Return the file's content, or raise ``InvalidSettings``.
+
+        A schema or a template can also raise ``TookTooLong``, and a schema ``CannotCheck``.
+        """
+        kept = list(items)
+        warnings: list[Remark] = []
+        while True:
+            document = self._document(kept)
+            if isinstance(self.form, str):
+                text = _formatted(document, self.form, warnings)
+                break
+            registered = {self._path_of(item): item for item in kept if is_registration(item)}
+            with cpu_limit(VALIDATION_CPU_S):
+                text, unsafe = self.form.render(document, filter(document.paths.get, registered))
+            if not unsafe:
+                break
+            keys = {registered[path].key for path in unsafe}
+            warnings += [left_out(self.prefix, key, _UNSAFE) for key in sorted(keys)]
+            kept = [item for item in kept if item.key not in keys]
+        return Rendered(self._encoded(text), warnings)
+
+    def _path_of(self, item: KeyValue) -> KeyPath:
+        return tuple(item.key.removeprefix(self.prefix).split("/"))
+
+    def _document(self, items: list[KeyValue]) -> Document:
         document = Document(self.prefix, items)
         if not (document.paths or self.allows_empty):
             text = "has no valid keys, and the mirror has no --allow-empty"
             raise InvalidSettings([document.remark((), text)])
         if self.schema is not None:
             self.schema.validate(document)
-        content = self._text(document).encode()
+        return document
+
+    def _encoded(self, text: str) -> bytes:
+        try:
+            content = text.encode()
+        except UnicodeEncodeError:  # A template can compute half of a surrogate pair.
+            raise InvalidSettings([Remark(self.prefix, "the file would not be UTF-8")]) from None
         if len(content) > SETTINGS_BYTES_MAX:
-            text = f"the file would exceed {size_text(SETTINGS_BYTES_MAX)}"
-            raise InvalidSettings([Remark(self.prefix, text)])
+            problem = f"the file would exceed {size_text(SETTINGS_BYTES_MAX)}"
+            raise InvalidSettings([Remark(self.prefix, problem)])
         return content
 
-    def _text(self, document: Document) -> str:
-        if not isinstance(self.form, str):
-            return self.form.render(document)
-        if self.form == "json":
-            return json_text(document.settings, indent=2) + "\n"
-        return _yaml_text(document) if self.form == "yaml" else _env_text(document)
+
+def left_out(prefix: str, key: str, reason: str) -> Remark:
+    """Return the warning about a registration that the file lacks."""
+    name = printable(key.removeprefix(prefix))
+    return Remark(key, f"the registration {name} is left out: {reason}")
+
+
+def _formatted(document: Document, form: str, warnings: list[Remark]) -> str:
+    if form == "json":
+        return json_text(document.settings, indent=2) + "\n"
+    return _yaml_text(document) if form == "yaml" else _env_text(document, warnings)
 
 
 def _yaml_text(document: Document) -> str:
@@ -58,14 +107,18 @@ def _yaml_text(document: Document) -> str:
         raise InvalidSettings([document.remark((), text)]) from None
 
 
-def _env_text(document: Document) -> str:
+def _env_text(document: Document, warnings: list[Remark]) -> str:
     lines = []
     problems = []
     for name, value in document.leaves():
+        item = KeyValue(name, json_text(value).encode(), 0, 0, 0)
         try:
-            lines.append(env_line(KeyValue(name, json_text(value).encode(), 0, 0, 0)))
+            lines.append(env_line(item))
         except ValueError as error:
             problems.append(document.remark((name,), f"cannot be in an env file ({error})"))
+        else:
+            if warning := env_warning(item):
+                warnings.append(document.remark((name,), warning))
     if problems:
         raise InvalidSettings(problems)
     return "".join(lines)

@@ -6,8 +6,8 @@ then passes on the last valid content, and fails on the candidate again.
 
 A key with a granted lease is a *registration*, and every other key is a setting. Nobody waits for
 a verdict on a registration, and one faulty instance must not stop the others from being listed. So
-an invalid one is left out, with a warning. Only new registrations are suspected: if one that was
-valid fails with new settings, those are at fault.
+an invalid one is left out, with a warning. If one fails with new settings, but is valid with the
+last valid ones, the new settings are at fault.
 
 A check that does not finish rejects no setting. With new registrations, it is stopped once it takes
 much longer than usual, and the registrations that cause this are left out.
@@ -18,20 +18,20 @@ change. Only :meth:`Validator.retry` checks it again, and that gives way to any 
 
 import logging
 import math
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from time import monotonic
 from typing import NamedTuple
 
-from kvorum.bulk.settings_types.documents import InvalidSettings, is_registration
+from kvorum.bulk.settings_types.documents import CannotCheck, InvalidSettings, is_registration
 from kvorum.client.errors import TypeMismatch
 from kvorum.client.model import MISSING, KeyValue
 from kvorum.client.typed_settings.fields import Checked, summary
 from kvorum.file_mirror.reloading import retry_delay_s
-from kvorum.file_mirror.rendering import Renderer
+from kvorum.file_mirror.rendering import Renderer, left_out
 from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
 from kvorum.schemas.verdicts import Remark
-from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong, cpu_limit
+from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong
 from kvorum.util.text import printable
 from kvorum.util.timed_commands import LIMIT_S, Finished
 
@@ -63,7 +63,7 @@ class _ControlFailed(_CannotCheck):
 
 
 class _Unfinished(_CannotCheck):
-    """The check has exceeded its time limit, or could not start."""
+    """The check has exceeded its time limit or could not start, or the validation has crashed."""
 
 
 class _Suspension(NamedTuple):
@@ -80,6 +80,7 @@ class _Attempt(NamedTuple):
 
     items: _Items
     content: bytes = b""
+    warnings: Sequence[Remark] = ()
     problems: tuple[Remark, ...] = ()
     is_certain: bool = True
     is_too_slow: bool = False
@@ -120,22 +121,22 @@ class Validator:
         try:
             try:
                 self._new_limit_s = LIMIT_S if is_final else self._short_limit_s
-                attempt, left_out = self._judge(keys)
+                attempt, warnings = self._judge(keys)
             except _Unfinished:
                 if not self._search_for_hangs(keys, is_final=is_final):
                     raise
                 self._new_limit_s = LIMIT_S
-                attempt, left_out = self._judge(keys)
+                attempt, warnings = self._judge(keys)
         except _CannotCheck as reason:
             detail = f"cannot check the settings below {self._prefix}: {reason}"
             return Checked(MISSING, TypeMismatch(printable(detail), key=self._prefix), [], [])
         if not attempt.problems:
             self._valid = attempt
-            return Checked(attempt.content, None, [], left_out)
+            return Checked(attempt.content, None, [], [*warnings, *attempt.warnings])
         problems = list(attempt.problems)
         detail = f"the settings below {self._prefix} are invalid: {summary(problems)}"
         error = TypeMismatch(printable(detail), key=problems[0].key)
-        return Checked(MISSING, error, problems, left_out)
+        return Checked(MISSING, error, problems, warnings)
 
     def _judge(self, items: _Items) -> tuple[_Attempt, list[Remark]]:
         """Return a certain result, and a warning for each registration that it leaves out."""
@@ -144,21 +145,26 @@ class Validator:
         attempt = self._attempt(_without(items, suspended))
         if not attempt.problems:
             return attempt, warnings
+        self._clear_registrations(attempt.items)
         attempt, invalid = self._explain(attempt)
         return attempt, warnings + invalid
 
     def _attempt(self, items: _Items, *, is_control: bool = False) -> _Attempt:
         try:
-            with cpu_limit(VALIDATION_CPU_S):
-                content = self._renderer.render(items.values())
+            content, warnings = self._renderer.render(items.values())
         except InvalidSettings as invalid:
             return _Attempt(items, problems=tuple(invalid.problems))
         except TookTooLong:
             failure = self._failed(items, f"validation takes more than {VALIDATION_CPU_S:g} s")
             return failure._replace(is_too_slow=True)
+        except CannotCheck as reason:
+            raise _Unfinished(str(reason)) from None
+        except Exception as error:  # noqa: BLE001 - no value may end the mirror
+            # The message and the traceback can quote a value.
+            raise _Unfinished(f"the validation fails with {type(error).__name__}") from None
         is_known = not is_control and self._valid is not None and content == self._valid.content
         if self._check is None or is_known:
-            return _Attempt(items, content)
+            return _Attempt(items, content, warnings)
         is_limited = not is_control and self._new_registrations(items)
         limit_s = self._new_limit_s if is_limited else LIMIT_S
         started_s = monotonic()
@@ -172,7 +178,7 @@ class Validator:
             return self._failed(items, f"the check {problem}", output)
         limit_s = math.ceil(_SHORT_LIMIT_FACTOR * (monotonic() - started_s))
         self._short_limit_s = min(max(limit_s, _SHORT_LIMIT_S_MIN), LIMIT_S)
-        return _Attempt(items, content)
+        return _Attempt(items, content, warnings)
 
     def _failed(self, items: _Items, text: str, output: str = "") -> _Attempt:
         problem = Remark(self._prefix, f"{text}; see the mirror's log" if output else text)
@@ -196,6 +202,22 @@ class Validator:
         self._logged_output = output
 
     # --- Registrations ---------------------------------------------------------------------
+
+    def _clear_registrations(self, items: _Items) -> None:
+        """Clear the new registrations of suspicion that are valid with the last valid settings.
+
+        Otherwise, a typo that shows only in the lines of registrations would drop all of them.
+        """
+        if self._valid is None or not self._new_registrations(items):
+            return
+        old, new = _settings_of(self._valid.items), _settings_of(items)
+        if old.keys() == new.keys() and all(_is_same(old[key], new[key]) for key in old):
+            return
+        suspensions = dict(self._suspensions)
+        attempt, _warnings = self._judge(_without(items, new) | old)
+        self._suspensions = suspensions  # What fails with the old settings can pass with the new.
+        if not attempt.problems:
+            self._valid = attempt
 
     def _explain(self, failure: _Attempt) -> tuple[_Attempt, list[Remark]]:
         """Return the result without invalid registrations, and a warning for each of those."""
@@ -335,8 +357,7 @@ class Validator:
         ]
 
     def _warning(self, key: str, reason: str) -> Remark:
-        name = printable(key.removeprefix(self._prefix))
-        return Remark(key, f"the registration {name} is left out: {reason}")
+        return left_out(self._prefix, key, reason)
 
 
 def _never() -> bool:
@@ -345,6 +366,10 @@ def _never() -> bool:
 
 def _is_same(item: KeyValue, other: KeyValue | None) -> bool:
     return other is not None and (item.raw, item.content_type) == (other.raw, other.content_type)
+
+
+def _settings_of(items: _Items) -> _Items:
+    return {key: item for key, item in items.items() if not is_registration(item)}
 
 
 def _without(items: _Items, keys: Iterable[str]) -> _Items:

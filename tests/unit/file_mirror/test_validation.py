@@ -12,7 +12,7 @@ import pytest
 from kvorum.bulk.settings_types.json_schema import Schema
 from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.fields import Checked
-from kvorum.file_mirror import validation
+from kvorum.file_mirror import rendering, validation
 from kvorum.file_mirror.rendering import Renderer
 from kvorum.file_mirror.validation import GaveWay, Validator
 from kvorum.util.timed_commands import Finished
@@ -136,6 +136,26 @@ def test_a_setting_that_breaks_valid_registrations_is_rejected(bench: Bench) -> 
     bench.validate("first", a="good")
     bench.rejects = lambda content: b"tls" in content and b"good" in content
     assert outcome(bench.validate("tls", a="good")) == "rejected"
+
+
+def test_a_typo_is_not_blamed_on_registrations_that_have_arrived_since(bench: Bench) -> None:
+    bench.validate("first", a="good")
+    bench.rejects = lambda content: b"typo" in content and b"good" in content
+    assert outcome(bench.validate("typo", b="good", c="good")) == "rejected"
+
+
+def test_an_error_in_a_validation_ends_nothing_and_shows_no_value(
+    bench: Bench, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def fail_for_secrets(value: object, **options: Any) -> str:
+        if "hunter2" in str(value):
+            raise KeyError(value)
+        return json.dumps(value)
+
+    monkeypatch.setattr(rendering, "json_text", fail_for_secrets)
+    checked = bench.validate("hunter2")
+    assert (outcome(checked), "hunter2" in str(checked)) == ("unchecked", False)
+    assert servers_of(bench.validate("second", a="hunter2", b="good")) == {"b": "good"}
 
 
 def test_a_registration_that_has_become_invalid_freezes_nothing(bench: Bench) -> None:
