@@ -27,6 +27,7 @@ class Definition(NamedTuple):
     validator: Validator
     type_name: str
     reload: str | None
+    allows_empty: bool
     warnings: list[str]
 
 
@@ -56,7 +57,7 @@ def define(
     is_validating = any(option is not None for option in (template, schema, check))
     type_name = _type_name(renderer, check) if is_validating else ""
     warnings = [] if rules is None else rules.warnings
-    return Definition(renderer.prefix, target, validator, type_name, reload, warnings)
+    return Definition(renderer.prefix, target, validator, type_name, reload, allows_empty, warnings)
 
 
 def _protect_inputs(file: Path, *inputs: Path | None) -> None:

@@ -8,11 +8,14 @@ from threading import Event
 from time import monotonic
 
 from kvorum.file_mirror.target import Target
+from kvorum.schemas.instances import InstanceState, Stuck
 from kvorum.util.text import printable
 from kvorum.util.timed_commands import Finished, run_timed
 
 RELOAD_INTERVAL_S = 1.0
 """The shortest time between the starts of two reloads."""
+RELOAD_LIMIT_S = 600.0
+"""It is long, because a reload can wait for a lock while other hosts take their turns."""
 RETRY_S_MAX = 15.0
 POLL_S = 1.0
 """How often the file is checked for edits, and a failed write is repeated."""
@@ -27,7 +30,9 @@ def retry_delay_s(failures: int) -> float:
 
 def reload(command: str, target: Target, is_cancelled: Callable[[], bool]) -> Finished:
     variables = {"KVORUM_FILE": str(target.path)}
-    finished = run_timed(command, variables=variables, is_cancelled=is_cancelled)
+    finished = run_timed(
+        command, limit_s=RELOAD_LIMIT_S, variables=variables, is_cancelled=is_cancelled
+    )
     if finished.problem and finished.output:
         _log.warning("the reload printed:\n%s", printable(finished.output, keep=frozenset("\n\t")))
     return finished
@@ -45,6 +50,11 @@ class Installer:
         self._command = command
         self._wake = wake
         self._content: bytes | None = None
+        self._revision = 0  # The newest one that gives this content.
+        self._written_revision = 0
+        self._reloading_revision = 0
+        self._reloaded_revision = 0
+        self._reload_problem = ""
         self._reason = ""  # Why the file needs that content, for the log.
         self._write_error = ""
         self._poll_s = math.inf
@@ -65,11 +75,30 @@ class Installer:
     def is_reloading(self) -> bool:
         return self._running is not None
 
+    @property
+    def revision_in_force(self) -> int:
+        """The revision of the newest content that is written and reloaded, or 0."""
+        is_reloaded = not (self._is_reload_owed or self.is_reloading)
+        return self._written_revision if is_reloaded else self._reloaded_revision
+
+    @property
+    def stuck(self) -> Stuck | None:
+        """Why the newest content is not in force, unless it is on its way."""
+        if self._write_error:
+            return Stuck(InstanceState.CANNOT_WRITE, self._revision, self._write_error)
+        if self._reload_problem:
+            text = f"the reload {self._reload_problem}"
+            return Stuck(InstanceState.RELOAD_FAILS, self._revision, text)
+        return None
+
     def install(self, content: bytes, revision: int) -> None:
+        self._revision = revision
         if content != self._content:
             self._content = content
             self._reason = f"as of revision {revision}"
             self._write()
+        elif not self._write_error:
+            self._written_revision = revision
 
     def step(self) -> None:
         if monotonic() >= self._poll_s:
@@ -81,6 +110,7 @@ class Installer:
         is_due = self._is_reload_owed and monotonic() >= self._earliest_reload_s
         if self._command is not None and is_due and self._running is None:
             self._is_reload_owed = False
+            self._reloading_revision = self._written_revision
             self._started_s = monotonic()
             self._running = self._thread.submit(
                 reload, self._command, self._target, self._closed.is_set
@@ -105,16 +135,22 @@ class Installer:
             self._write_error = str(error.strerror)
         else:
             self._reason = self._write_error = ""
+            self._written_revision = self._revision
 
     def _after_write(self) -> None:
         _log.info("wrote %s %s", self._target.name, self._reason or "again, because it was edited")
+        self._reloaded_revision = self.revision_in_force
         self._is_reload_owed = self._command is not None
+        self._reload_problem = ""
         self._failures = 0
         self._earliest_reload_s = self._started_s + RELOAD_INTERVAL_S
 
     def _after_reload(self, finished: Finished) -> None:
+        if not finished.problem:
+            self._reloaded_revision = self._reloading_revision
         if self._is_reload_owed:  # The file has changed again.
             return
+        self._reload_problem = finished.problem
         if finished.problem:
             self._failures += 1
             delay_s = retry_delay_s(self._failures)

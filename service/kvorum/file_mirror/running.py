@@ -8,16 +8,18 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from contextlib import closing, suppress
 from functools import partial
+from http import HTTPStatus
 from itertools import filterfalse
 from queue import Empty, SimpleQueue
 from time import monotonic
 
 from kvorum.bulk.settings_types.documents import is_registration
-from kvorum.client.errors import ClientError
+from kvorum.client.errors import ClientError, UnexpectedAnswer
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.model import Change, KeyValue
 from kvorum.client.tool_client import ToolClient, is_mistake
 from kvorum.client.typed_settings.fields import Checked
+from kvorum.client.wire.retry import Cause, causes_of
 from kvorum.file_mirror.definition import Definition
 from kvorum.file_mirror.following import FileMirror, Listener, Progress, Valid, is_unchecked
 from kvorum.file_mirror.reloading import POLL_S, Installer, reload, retry_delay_s
@@ -45,12 +47,12 @@ def _with_registrations(valid: Valid, newest: SavedKeys) -> list[KeyValue]:
 
 
 def run_once(client: ToolClient, definition: Definition) -> None:
-    """Update the file and reload. During an outage, an existing file counts as updated."""
+    """Update the file and reload. During an outage, an earlier file counts as updated."""
     target = definition.target
     try:
         content = _read_content(client, definition)
     except ClientError as error:
-        if is_mistake(error) or not target.path.exists():
+        if not (_is_outage(error) and _has_settings(definition)):
             raise
         _log.warning("keeping %s as it is: %s", target.name, printable(str(error)))
     else:
@@ -64,6 +66,20 @@ def run_once(client: ToolClient, definition: Definition) -> None:
         if problem := reload(definition.reload, target, lambda: False).problem:
             raise ToolError(f"the reload {problem}", hint="The next run will repeat it.")
         target.reloaded()
+
+
+def _is_outage(error: ClientError) -> bool:
+    """Return False if the endpoints are wrong, which would keep an old file forever."""
+    if isinstance(error, UnexpectedAnswer):
+        return error.status is not None and error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+    causes = set(causes_of(error).values())
+    are_all_wrong = causes and causes <= {Cause.OTHER_PROTOCOL, Cause.UNKNOWN_CA}
+    return not (are_all_wrong or is_mistake(error))
+
+
+def _has_settings(definition: Definition) -> bool:
+    target = definition.target
+    return target.path.exists() and (definition.allows_empty or not target.is_blank)
 
 
 def _read_content(client: ToolClient, definition: Definition) -> bytes:

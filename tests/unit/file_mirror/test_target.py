@@ -3,6 +3,7 @@
 import errno
 import os
 import stat
+import struct
 from pathlib import Path
 from typing import Any
 
@@ -12,6 +13,7 @@ from kvorum.file_mirror import reloading, target
 from kvorum.file_mirror.definition import define
 from kvorum.file_mirror.reloading import Installer
 from kvorum.file_mirror.target import Target
+from kvorum.schemas.instances import InstanceState, Stuck
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.timed_commands import Finished
 from tests.support.wait import eventually
@@ -30,7 +32,7 @@ def test_a_new_file_is_private_and_an_old_one_keeps_its_attributes(tmp_path: Pat
     owner = (1234, 5678) if os.geteuid() == 0 else (os.geteuid(), os.getegid())
     os.chown(real, *owner)
     with Target(link).staged(b"2") as staged:
-        assert (staged.parent, staged.name[0], staged.suffix) == (tmp_path, ".", ".json")
+        assert (staged.parent, staged.name[0], "json" in staged.name) == (tmp_path, ".", False)
         assert mode_of(staged) == 0o640
     Target(link).replace(b"2", needs_reload=False)
     assert (link.is_symlink(), real.read_bytes(), mode_of(real)) == (True, b"2", 0o640)
@@ -51,15 +53,68 @@ def test_a_deleted_file_comes_back_with_its_attributes(tmp_path: Path) -> None:
     assert (mode_of(path), path.stat().st_uid, path.stat().st_gid) == (0o640, *owner)
 
 
-def test_only_old_candidates_are_removed(tmp_path: Path) -> None:
-    names = (".app.kvorum-0123abcd.json", ".app.kvorum-4567abcd.json", ".app.json.kvorum-reload")
-    old, recent, marker = (tmp_path / name for name in names)
-    for path in (old, recent, marker):
-        path.touch()
-    for path in (old, marker):
-        os.utime(path, (0, 0))
-    Target(tmp_path / "app.json").prepare()
-    assert set(tmp_path.iterdir()) == {recent, marker}
+def test_a_start_removes_the_candidates_that_no_process_holds(tmp_path: Path) -> None:
+    left = (".app.kvorum-0123abcd", ".app.kvorum-0123abcd.main", ".app.kvorum-4567abcd.json")
+    marker = tmp_path / ".app.json.kvorum-reload"
+    for name in (*left, marker.name):
+        (tmp_path / name).touch()
+    with Target(tmp_path / "app.json").staged(b"1") as held:
+        (of_its_check := Path(f"{held}.main")).touch()
+        Target(tmp_path / "app.json").prepare()
+        assert set(tmp_path.iterdir()) == {held, of_its_check, marker}
+
+
+ACL = "system.posix_acl_access"
+# The result of `chmod 600` and `setfacl -m u:1234:r`
+ENTRIES = (1, 6, -1), (2, 4, 1234), (4, 0, -1), (16, 4, -1), (32, 0, -1)
+ONE_READER = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in ENTRIES)
+
+
+def set_attribute(path: Path, name: str, value: bytes) -> None:
+    try:
+        os.setxattr(path, name, value)
+    except AttributeError, OSError:
+        pytest.skip("the file system has no extended attributes")
+
+
+def test_a_file_keeps_its_extended_attributes_even_if_it_is_deleted(tmp_path: Path) -> None:
+    (path := tmp_path / "app.json").touch()
+    attributes = {ACL: ONE_READER, "user.note": b"a"}
+    for name, value in attributes.items():
+        set_attribute(path, name, value)
+    file = Target(path)
+    for content in (b"1", b"2"):
+        file.replace(content, needs_reload=False)
+        assert {name: os.getxattr(path, name) for name in attributes} == attributes
+        path.unlink()
+
+
+def test_a_file_does_not_gain_the_acl_of_its_directory(tmp_path: Path) -> None:
+    (path := tmp_path / "app.json").touch(0o640)
+    set_attribute(tmp_path, "system.posix_acl_default", ONE_READER)
+    Target(path).replace(b"1", needs_reload=False)
+    assert ACL not in os.listxattr(path)
+
+
+def test_the_directory_is_synced_after_the_rename(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "app.json"
+    synced = []
+
+    def note(descriptor: int) -> None:
+        synced.append((stat.S_ISDIR(os.fstat(descriptor).st_mode), path.exists()))
+
+    monkeypatch.setattr(os, "fsync", note)
+    Target(path).replace(b"1", needs_reload=False)
+    assert synced == [(False, False), (True, True)]
+
+
+def test_nothing_is_created_in_the_directory_of_a_link(tmp_path: Path) -> None:
+    (read_only := tmp_path / "etc").mkdir()
+    (link := read_only / "app.json").symlink_to(tmp_path / "real.json")
+    Target(link).replace(b"1", needs_reload=True)
+    assert (list(read_only.iterdir()), Target(link).is_reload_owed) == ([link], True)
 
 
 def test_a_mount_point_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -166,6 +221,32 @@ def test_a_failed_reload_is_repeated_also_after_a_restart(program: Program) -> N
     assert [time_s for time_s, _ in program.reloads] == [0, 1, 3, 7, 15, 30, 45, 50]
 
 
+def test_a_revision_is_in_force_after_its_reload(program: Program) -> None:
+    installer = program.installer
+    installer.install(b"a", 1)
+    assert (installer.revision_in_force, installer.stuck) == (0, None)
+    program.run_until(5)
+    installer.install(b"a", 2)
+    assert installer.revision_in_force == 2
+
+    program.is_up = False
+    installer.install(b"b", 3)
+    program.run_until(10)
+    installer.install(b"b", 4)
+    stuck = Stuck(InstanceState.RELOAD_FAILS, 4, "the reload failed")
+    assert (installer.revision_in_force, installer.stuck) == (2, stuck)
+
+    program.is_up = True
+    installer.install(b"c", 5)
+    assert (installer.revision_in_force, installer.stuck) == (2, None)
+    installer.step()
+    installer.install(b"d", 6)  # during the reload
+    eventually("the reload ends", lambda: installer.step() or not installer.is_reloading)
+    assert installer.revision_in_force == 5
+    program.run_until(15)
+    assert installer.revision_in_force == 6
+
+
 def test_a_failed_write_keeps_the_file_and_is_repeated(
     program: Program, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -182,5 +263,8 @@ def test_a_failed_write_keeps_the_file_and_is_repeated(
         [program.path],
     )
     assert caplog.text.count("No space left") == 1
+    assert program.installer.stuck == Stuck(InstanceState.CANNOT_WRITE, 1, "No space left")
+    assert program.installer.revision_in_force == 0
     program.run_until(6)
+    assert (program.installer.revision_in_force, program.installer.stuck) == (1, None)
     assert program.reloads == [(6, b"new")]

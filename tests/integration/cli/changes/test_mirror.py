@@ -4,6 +4,8 @@ import json
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
+from socketserver import BaseRequestHandler, TCPServer
+from threading import Thread
 from typing import Any
 
 import httpx
@@ -182,6 +184,40 @@ def test_once_in_an_outage_needs_a_file_and_repeats_a_failed_reload(
     for _ in range(2):  # A second reload would fail.
         assert "keeping app.json" in nobody(*words, "--timeout", "50ms").err
     assert not Path("works").exists()
+    Path("app.json").write_text("\n")
+    nobody(*words, "--timeout", "50ms", code=5)
+    nobody(*words, "--timeout", "50ms", "--allow-empty")
+
+
+@pytest.mark.parametrize(
+    ("response", "is_outage"),
+    [
+        (b"", True),
+        (b"HTTP/1.1 502 Bad Gateway\r\ncontent-length: 0\r\n\r\n", True),
+        (b"HTTP/1.1 501 Not Implemented\r\ncontent-length: 0\r\n\r\n", True),
+        (b"HTTP/1.1 404 Not Found\r\ncontent-length: 0\r\n\r\n", False),
+        (b"HTTP/1.1 200 OK\r\ncontent-length: 2\r\n\r\nhi", False),
+        (b"SSH-2.0-OpenSSH\r\n", False),
+        (b"\x00\x00\x12\x04", False),
+    ],
+)
+def test_once_fails_for_a_port_of_another_service(
+    tmp_path: Path, response: bytes, is_outage: bool
+) -> None:
+    class Handler(BaseRequestHandler):
+        def handle(self) -> None:
+            self.request.recv(1 << 16)
+            self.request.sendall(response)
+
+    (file := tmp_path / "app.json").write_text("{}")
+    with TCPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            kvorum = CommandLine(f"http://127.0.0.1:{server.server_address[1]}")
+            printed, code = kvorum.shown("mirror", "a/", str(file), "--once", "--timeout", "1s")
+        finally:
+            server.shutdown()
+    assert (code == 0) == is_outage, printed
 
 
 def test_a_watch_names_the_changeset_that_a_revision_continues(site: Site) -> None:
