@@ -11,6 +11,7 @@ from kvorum.client.errors import (
     NotSignedIn,
     OutcomeUnknown,
     PreconditionFailed,
+    SettingsRejected,
     WrongCluster,
 )
 from kvorum.client.tool_client import is_unknown_route
@@ -24,6 +25,7 @@ from kvorum.util.reporting import (
 )
 from kvorum.util.shell import option_text
 from kvorum.util.text import printable, without_passwords
+lazy from kvorum.schemas.checks import CheckReport
 
 _TOOL_CODES: dict[type[ToolError], Exit] = {
     InvalidOption: Exit.USAGE,
@@ -40,7 +42,7 @@ _EXIT_KINDS: dict[int, str] = {
     Exit.UNKNOWN: "unknown",
     Exit.REJECTED: "rejected",
     Exit.INCOMPLETE: "incomplete",
-    Exit.NO_VERDICT: "no-verdict",
+    Exit.NOT_IN_FORCE: "no-verdict",
     Exit.INTERRUPTED: "interrupted",
 }
 """The JSON ``kind`` of an error that does not come from the client, by exit code."""
@@ -58,8 +60,8 @@ class CommandFailed(ToolError):
         self.fields = fields
 
 
-class SettingsRejected(CommandFailed):
-    """A command has made all of its writes, but an application rejects them, or may do so."""
+class NotInForce(CommandFailed):
+    """A command has made all of its writes, but an application lacks the settings, or may do so."""
 
 
 def as_failure(error: ClientError | ToolError) -> CommandFailed:
@@ -106,6 +108,7 @@ _CLIENT_FAILURES: dict[type, tuple[str, Exit]] = {
     errors.PermissionDenied: ("permission-denied", Exit.FAILED),
     errors.FutureRevision: ("future-revision", Exit.FAILED),
     errors.RequestIdReused: ("request-id-reused", Exit.FAILED),
+    errors.SettingsRejected: ("settings-rejected", Exit.FAILED),
     errors.NotFound: ("not-found", Exit.NOT_FOUND),
     errors.LeaseNotFound: ("lease-not-found", Exit.NOT_FOUND),
     errors.PreconditionFailed: ("precondition-failed", Exit.CONFLICT),
@@ -135,9 +138,11 @@ _LOGIN_HINT = (
     "To use the admin socket in a node's DATA_DIR, unset KVORUM_ENDPOINT, omit --endpoint, and end "
     "any saved login with `kvorum logout`."
 )
+_KEEP_HINT = "To store it anyway, as for a later release, add --keep-rejected."
 _HINTS: tuple[tuple[type[ClientError], str], ...] = (
     (OutcomeUnknown, "Check whether the write was applied before you retry."),
     (NotSignedIn, _LOGIN_HINT),
+    (SettingsRejected, _KEEP_HINT),
     (
         WrongCluster,
         "Check --endpoint and --cluster-uid, or KVORUM_ENDPOINT and KVORUM_CLUSTER_UID.",
@@ -193,6 +198,12 @@ def _failure_of(error: ClientError, takes_request_id: bool) -> CommandFailed:
     return CommandFailed(code, text, hint=hint, kind=kind, **_fields(error))
 
 
+def dry_run_refusal(report: CheckReport) -> CommandFailed:
+    """Return the error of a dry run whose change would be refused."""
+    kind, code = _CLIENT_FAILURES[SettingsRejected]
+    return CommandFailed(code, printable(report.message), hint=_KEEP_HINT, kind=kind, check=report)
+
+
 def hint_of(error: ClientError) -> str:
     """Return advice for a client error in terms of the command line, or "" if there is none."""
     if is_unknown_route(error) or "unknown query parameter" in str(error):
@@ -239,6 +250,8 @@ def _summary(error: ClientError) -> str:
             "condition not met: the key exists and was last modified at revision "
             f"{error.mod_revision}"
         )
+    if isinstance(error, SettingsRejected):
+        return f"{printable(error.summary).removesuffix('.')}. Nothing was written"
     return error.summary or type(error).__name__
 
 
@@ -246,6 +259,8 @@ def _fields(error: ClientError) -> dict[str, object]:
     match error:
         case PreconditionFailed() if _is_revision_known(error):
             return {"modRevision": error.mod_revision}
+        case SettingsRejected():
+            return {"check": error.report}
         case Compacted():
             return {"oldestRevision": error.oldest_revision}
         case OutcomeUnknown():

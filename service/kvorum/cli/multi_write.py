@@ -17,12 +17,18 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from kvorum.bulk.writing.journal import Journal, StepRejected
-from kvorum.cli.errors import CommandFailed, SettingsRejected, as_failure, report_failure
+from kvorum.cli.errors import CommandFailed, NotInForce, as_failure, report_failure
 from kvorum.cli.output import json_line
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit, Unprintable
-from kvorum.client.errors import ClientError, OutcomeUnknown, RequestIdReused, Unavailable
+from kvorum.client.errors import (
+    ClientError,
+    OutcomeUnknown,
+    RequestIdReused,
+    SettingsRejected,
+    Unavailable,
+)
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import counted
 
@@ -39,7 +45,6 @@ class MultiWrite:
         self.as_json = arguments.output == "json"
         self.journal = Journal(arguments.message, self._announce)
         self.reads_stream = False  # Its input cannot be read a second time.
-        self.is_taken_back = False
         self._shown_undo = ""
 
     def applied(self) -> str:
@@ -88,7 +93,7 @@ class MultiWrite:
         return changeset.number
 
     def _undo_command(self) -> str | None:
-        if self.is_taken_back or not self.revertible:
+        if not self.revertible:
             return None
         return self.invocation.pinned(self.journal.cluster_uid()).revert(self.revertible)
 
@@ -137,12 +142,12 @@ class MultiWrite:
 
     def _needs_report(self, error: ClientError | ToolError) -> bool:
         """Return False if the error says it all, because it precedes or follows every write."""
-        if isinstance(error, SettingsRejected):
+        if isinstance(error, NotInForce):
             return False
         journal = self.journal
         if journal.may_have_changed or journal.is_announced:
             return True
-        if isinstance(error, RequestIdReused):  # The same command would fail again.
+        if isinstance(error, RequestIdReused | SettingsRejected):  # It would fail again.
             return False
         return journal.is_started and isinstance(error, ClientError)
 
@@ -169,7 +174,7 @@ class MultiWrite:
         if cause.code == Exit.UNAVAILABLE and self.journal.may_have_changed:
             cause.code = Exit.UNKNOWN if self.journal.unconfirmed else Exit.FAILED
             cause.fields.pop("kind", None)
-        if isinstance(error, StepRejected | Unavailable):
+        if isinstance(error, StepRejected | Unavailable | SettingsRejected):
             return self._report(cause, error.summary)
         return self._report(cause, str(cause))
 

@@ -21,7 +21,7 @@ lazy from kvorum.app.unused_imports import unused_by
 _SHORT_COMMANDS = frozenset(
     {
         *("get", "put", "del", "cas", "increment", "ls", "du", "quota", "txn", "compact"),
-        *("history", "revert", "retention", "locks", "export", "snapshot", "status"),
+        *("history", "revert", "retention", "locks", "export", "snapshot", "status", "mirrors"),
         *("login", "logout", "whoami", "user", "role", "token"),
     }
 )

@@ -33,8 +33,8 @@ class Exit(IntEnum):
     """The write was applied and stays, but an application rejects the resulting settings."""
     INCOMPLETE = 8
     """The transaction was applied, but the output lacks some of the keys that it has read."""
-    NO_VERDICT = 9
-    """The write was applied and stays, but it is unknown whether an application accepts it."""
+    NOT_IN_FORCE = 9
+    """The write was applied and stays, but an instance lacks the settings, or may lack them."""
     INTERRUPTED = 130
 
 
@@ -45,7 +45,7 @@ exit codes:
   2  invalid usage                    6  outcome unknown; the write may have been applied
   3  key, lease or name not found     7  applied, but an application rejects its settings
                                       8  applied, but a listing of `txn` is incomplete
-                                      9  applied, but an application's verdict is missing
+                                      9  applied, but not in force on all instances
                                     130  interrupted by Ctrl-C
 """
 

@@ -9,16 +9,16 @@ from kvorum.bulk.key_changes import KINDS, KeyChange, SentKeys
 from kvorum.bulk.writing.batching import OPERATIONS_MAX
 from kvorum.cli.changes.previews import change_fields, confirm, show_preview, shows_values
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.verdicts import check_verdicts
+from kvorum.cli.mirrors.writes import await_rollout, report_dry_run, with_writer
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, counted, json_block_from_list, printable
 from kvorum.cli.parsers.changes import RevertArguments
-from kvorum.cli.session import with_client
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import Compacted
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import revert_calls
 from kvorum.client.wire.revert_calls import RevertItem, RevertPage, RevertTally
+from kvorum.schemas.checks import CheckReport
 from kvorum.util.text import ELLIPSIS, printable_key
 
 _COMPACTED_HINT = "For an older state, use `kvorum rollback --from BACKUP`."
@@ -32,12 +32,14 @@ class _Pages:
         self.counts = Counter[str]()
         self.title = f"changeset {number}"
         self.revert_cursor = ""
+        self.check: CheckReport | None = None
         self._number = number
 
     def changes(self, pages: Iterable[RevertPage]) -> Iterator[KeyChange]:
         for page in pages:
             self.tally.add(page)
             self.revert_cursor = page.revert_cursor
+            self.check = self.check or page.check  # Only the first page of a preview has it.
             if page.message:
                 self.title = f"changeset {self._number} ({printable(page.message)})"
             for item in page.items:
@@ -80,6 +82,9 @@ class _Pages:
             "expired": tally.expired,
             "unchanged": tally.unchanged,
         }
+
+    def dry_run_fields(self) -> dict[str, object]:
+        return self.fields() | {"dryRun": True, "undo": None, "check": self.check}
 
     @property
     def exit_code(self) -> int:
@@ -143,7 +148,7 @@ class _RevertRun(MultiWrite):
         return bool(self.journal.writes)
 
 
-@with_client
+@with_writer
 def run_revert(client: ToolClient, arguments: RevertArguments, console: Console) -> int:
     console = console.outliving_reader()
     asks = console.stdin.isatty() and not (arguments.yes or arguments.dry_run)
@@ -155,6 +160,8 @@ def run_revert(client: ToolClient, arguments: RevertArguments, console: Console)
     if arguments.dry_run:
         if arguments.output not in ("json", "raw"):
             console.say(preview.summary("would revert"))
+        if preview.counts:
+            report_dry_run(preview.check, arguments, console)
         return preview.exit_code
     if asks and preview.counts:
         confirm(f"Revert {counted(preview.counts.total(), 'key')} of {preview.title}?", console)
@@ -169,10 +176,7 @@ def _preview(
     changes = pages.changes(revert_preview(client, arguments.changeset, values=values))
     if arguments.dry_run and arguments.output == "json":
         items = (change_fields(change, values=arguments.values) for change in changes)
-        for line in json_block_from_list(
-            "changes", items, lambda: pages.fields() | {"dryRun": True, "undo": None}
-        ):
-            console.say(line)
+        console.say_lines(json_block_from_list("changes", items, pages.dry_run_fields))
     else:
         show_preview(changes, _bounded(pages.left_alone()), arguments, console, asks=asks)
         for _change in changes:  # They are counted also if they are not shown.
@@ -204,13 +208,7 @@ def _revert(
             newly = _bounded(line for line in done.left_alone() if line not in known)
             lines = iter([*newly, done.summary("reverted"), *run.undo_lines()])
         console.say_lines(lines)
-        check_verdicts(
-            client,
-            arguments,
-            console,
-            keys=sent.keys,
-            prefix=sent.rest_prefix,
-            run=run,
-            is_undo=True,
+        await_rollout(
+            client, arguments, console, keys=sent.keys, prefix=sent.rest_prefix, revision=revision
         )
     return done.exit_code

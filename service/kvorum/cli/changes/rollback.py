@@ -27,13 +27,12 @@ from kvorum.cli.changes.previews import (
 )
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
-from kvorum.cli.keys.verdicts import check_verdicts
+from kvorum.cli.mirrors.writes import await_rollout, with_writer
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block_with_list, printable
 from kvorum.cli.parsers.backup_selection import BackupSelection
 from kvorum.cli.parsers.changes import RollbackArguments
 from kvorum.cli.progress import ConsoleReporter
-from kvorum.cli.session import with_client
 from kvorum.cli.shell_commands import check_prefix
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
@@ -74,7 +73,7 @@ class _RollbackRun(MultiWrite):
         return bool(self.journal.writes)
 
 
-@with_client
+@with_writer
 def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Console) -> None:
     console = console.outliving_reader()
     scope = _selection_of(arguments)
@@ -97,7 +96,7 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
         rollback.print_result(revision)
         if revision is not None:
             written = [change.key for change in plan.changes]
-            check_verdicts(client, arguments, console, keys=written, run=run, is_undo=True)
+            await_rollout(client, arguments, console, keys=written, revision=revision)
 
 
 def _selection_of(arguments: RollbackArguments) -> Selection:

@@ -12,9 +12,9 @@ from msgspec import Struct, to_builtins
 from msgspec.structs import replace
 
 from kvorum.cli.cluster.live import BOLD, PLAIN, RED, YELLOW, Line, show_live
-from kvorum.cli.cluster.verdict_notes import standing_rejections
 from kvorum.cli.cluster.view import ClusterStatus, Endpoint, take_sample
 from kvorum.cli.errors import endpoint_failure
+from kvorum.cli.mirrors.listing import status_notes
 from kvorum.cli.output import Result, columns, counted, printable, start_text
 from kvorum.cli.parsers.cluster import StatusArguments
 from kvorum.cli.parsers.common import CommandArguments
@@ -487,19 +487,15 @@ def run_status(client: ToolClient, arguments: StatusArguments, console: Console)
     timeout_s = arguments.connection.timeout_s or _TIMEOUT_S
     if takes_escapes(console.stdout) and not arguments.once and arguments.output in (None, "table"):
         return _show_live(client, timeout_s, arguments, console)
-    overview = _with_rejections(client, Overview.of(take_sample(client, timeout_s, {})), arguments)
+    overview = _with_mirrors(client, Overview.of(take_sample(client, timeout_s, {})), arguments)
     return Result(fields(overview), plain(overview), code=exit_of(overview))
 
 
-def _with_rejections(
-    client: ToolClient, overview: Overview, arguments: CommandArguments
-) -> Overview:
-    """Add a note for each application that rejects its settings."""
-    if overview.view is None:
+def _with_mirrors(client: ToolClient, overview: Overview, arguments: CommandArguments) -> Overview:
+    """Add the notes on applications that lack their settings, which only a leader can confirm."""
+    if overview.view is None or not overview.view.leader:
         return overview
-    return replace(
-        overview, notes=[*overview.notes, *standing_rejections(client, arguments.invocation)]
-    )
+    return replace(overview, notes=[*overview.notes, *status_notes(client, arguments.invocation)])
 
 
 def exit_of(overview: Overview) -> Exit:
@@ -514,13 +510,13 @@ def _show_live(
 ) -> int:
     """Refresh the table until the user quits, and return the exit code for the last sample."""
     endpoints = take_sample(client, timeout_s, {})
-    overview = _with_rejections(client, Overview.of(endpoints), arguments)
+    overview = _with_mirrors(client, Overview.of(endpoints), arguments)
 
     def refresh() -> None:
         nonlocal overview
         names = {endpoint.url: endpoint.name for endpoint in endpoints}
         endpoints[:] = take_sample(client, timeout_s, names)
-        overview = _with_rejections(client, Overview.of(endpoints), arguments)
+        overview = _with_mirrors(client, Overview.of(endpoints), arguments)
 
     show_live(console, lambda size: screen(overview, size[0]), refresh, arguments.interval)
     return exit_of(overview)

@@ -16,7 +16,7 @@ from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.encodings import StoredEncodings
 from kvorum.cli.keys.starred_prefixes import check_starred
 from kvorum.cli.keys.values import from_word, given, new_value, read_value, text_of
-from kvorum.cli.keys.verdicts import check_verdicts
+from kvorum.cli.mirrors.writes import await_rollout, with_writer
 from kvorum.cli.output import (
     Result,
     as_fields,
@@ -64,7 +64,7 @@ def prefix_hint(key: str) -> str:
     return f"To select all keys under it, use {option_text('--prefix', key.removesuffix('*'))}"
 
 
-@with_client
+@with_writer
 def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> None:
     value = given(arguments, console)
     if not arguments.if_absent:
@@ -84,17 +84,10 @@ def run_put(client: ToolClient, arguments: PutArguments, console: Console) -> No
     show_written(
         "put", arguments.key, written, arguments, console, wants_previous=arguments.previous
     )
-    check_verdicts(
-        client,
-        arguments,
-        console,
-        keys=[arguments.key],
-        revision=written.revision,
-        is_repeat=written.replayed,
-    )
+    await_rollout(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
-@with_client
+@with_writer
 def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> None:
     if (arguments.value is None) == (arguments.file is None):
         raise InvalidOption("give exactly one of NEW or --file FILE")
@@ -119,14 +112,7 @@ def run_cas(client: ToolClient, arguments: CasArguments, console: Console) -> No
             hint = "Read its modRevision with `get -o json`, and use `put --if-revision N`."
         raise CommandFailed(Exit.CONFLICT, text, hint=hint, key=arguments.key) from error
     show_written("put", arguments.key, written, arguments, console, wants_previous=False)
-    check_verdicts(
-        client,
-        arguments,
-        console,
-        keys=[arguments.key],
-        revision=written.revision,
-        is_repeat=written.replayed,
-    )
+    await_rollout(client, arguments, console, keys=[arguments.key], revision=written.revision)
 
 
 class _Counter(Struct):
@@ -134,7 +120,7 @@ class _Counter(Struct):
     revision: int
 
 
-@with_client
+@with_writer
 def run_increment(client: ToolClient, arguments: IncrementArguments, console: Console) -> None:
     call = increment(
         arguments.key, arguments.by, ttl_s=arguments.ttl, request_id=arguments.request_id
@@ -143,9 +129,7 @@ def run_increment(client: ToolClient, arguments: IncrementArguments, console: Co
     done, replayed = send(client, with_revision, arguments, console)
     fields = {"key": arguments.key, "value": done.value, "replayed": replayed}
     Result(fields, str(done.value)).print(arguments.output, console.outliving_reader())
-    check_verdicts(
-        client, arguments, console, keys=[arguments.key], revision=done.revision, is_repeat=replayed
-    )
+    await_rollout(client, arguments, console, keys=[arguments.key], revision=done.revision)
 
 
 def show_written(

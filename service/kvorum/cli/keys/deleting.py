@@ -1,18 +1,17 @@
 """The `del` command."""
 
 from collections.abc import Iterable, Iterator, Sequence
-from functools import partial
 from typing import NamedTuple
 
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.journal import current_revision
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
-from kvorum.cli.keys.verdicts import check_verdicts
+from kvorum.cli.mirrors.writes import await_rollout, with_writer
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_from_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
-from kvorum.cli.session import note_replay, with_client
+from kvorum.cli.session import note_replay
 from kvorum.cli.shell_commands import check_prefix, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import NotFound, Refused
@@ -57,7 +56,7 @@ def _check_options(arguments: DeleteArguments, selected: _Range) -> None:
         raise InvalidOption("--if-revision and --previous cannot be used with a range")
 
 
-@with_client
+@with_writer
 def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) -> int:
     console = console.outliving_reader()
     selected = _Range(arguments.prefix, arguments.start, arguments.end)
@@ -73,27 +72,18 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         each = _KeysDeletion(arguments, console)
         with each.running():
             code = each.delete(client)
-            show = partial(each.print_undo, arguments.output)
-            check_verdicts(
-                client, arguments, console, keys=each.deleted, run=each, print_result=show
-            )
+            each.print_undo(arguments.output)
+            revision = each.journal.last_revision
+            await_rollout(client, arguments, console, keys=each.deleted, revision=revision)
         return code
     deletion = _RangeDeletion(selected, arguments, console)
     with deletion.running():
         first = deletion.delete(client, arguments.request_id)
         # After `more`, a later request has changed something.
         replayed = note_replay(arguments, console, is_replay=first.replayed and not first.more)
-        show = partial(deletion.print_result, arguments.output, replayed=replayed)
-        prefix = (selected.prefix or "") if deletion.journal.changes else None
-        check_verdicts(
-            client,
-            arguments,
-            console,
-            prefix=prefix,
-            run=deletion,
-            is_repeat=replayed,
-            print_result=show,
-        )
+        deletion.print_result(arguments.output, replayed=replayed)
+        revision = deletion.journal.last_revision if deletion.journal.changes else 0
+        await_rollout(client, arguments, console, prefix=selected.prefix or "", revision=revision)
     return Exit.DONE
 
 
@@ -109,14 +99,7 @@ def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, consol
     except NotFound as error:
         raise key_not_found_error(key, hint=prefix_hint(key)) from error
     show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
-    check_verdicts(
-        client,
-        arguments,
-        console,
-        keys=[key],
-        revision=written.revision,
-        is_repeat=written.replayed,
-    )
+    await_rollout(client, arguments, console, keys=[key], revision=written.revision)
     return Exit.DONE
 
 

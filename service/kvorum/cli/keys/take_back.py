@@ -5,7 +5,7 @@ from contextlib import AbstractContextManager
 
 from msgspec.structs import replace
 
-from kvorum.cli.errors import SettingsRejected
+from kvorum.cli.errors import NotInForce as SettingsRejected
 from kvorum.cli.keys.verdict_texts import by_release, listed, name_of, pinned, problems_of
 from kvorum.cli.keys.verdict_wait import VerdictWait, Write, record_of, release_name
 from kvorum.cli.output import LISTED_MAX

@@ -18,11 +18,11 @@ from kvorum.cli.keys.txn_syntax import (
     parse_txn,
 )
 from kvorum.cli.keys.values import read_file, read_stdin, text_of
-from kvorum.cli.keys.verdicts import check_verdicts
+from kvorum.cli.mirrors.writes import await_rollout, with_writer
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.keys import TxnArguments
-from kvorum.cli.session import note_replay, with_client
+from kvorum.cli.session import note_replay
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult
@@ -44,7 +44,7 @@ class _Wire(msgspec.Struct, forbid_unknown_fields=True):
     otherwise: list[dict[str, dict[str, msgspec.Raw]]] = msgspec.field(name="else", default=[])
 
 
-@with_client
+@with_writer
 def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> int:
     fields = _parse(_text(arguments, console), StoredEncodings(client, arguments.connection).kept)
     then, otherwise = (_operations(fields[branch]) for branch in ("then", "else"))
@@ -66,15 +66,7 @@ def run_txn(client: ToolClient, arguments: TxnArguments, console: Console) -> in
     keys = [_decoded(write["key"]) for write in writes if "key" in write]
     ranges = {_decoded(write.get("prefix", "")) for write in writes if "key" not in write}
     prefix = "" if len(ranges) > 1 else next(iter(ranges), None)
-    check_verdicts(
-        client,
-        arguments,
-        console,
-        keys=keys,
-        prefix=prefix,
-        revision=changeset.number,
-        is_repeat=done.replayed,
-    )
+    await_rollout(client, arguments, console, keys=keys, prefix=prefix, revision=changeset.number)
     if missing:
         ran = "then" if done.succeeded else "else"
         hint = f"Its `{ran}` branch has run, so do not repeat it. List the keys with `kvorum ls`."

@@ -3,8 +3,8 @@
 from collections.abc import Callable, Collection
 from contextlib import nullcontext, suppress
 
-from kvorum.cli.errors import SettingsRejected
-from kvorum.cli.keys.take_back import TakeBackCommand, TakenBack, TakingBack
+from kvorum.cli.errors import NotInForce as SettingsRejected
+from kvorum.cli.keys.take_back import TakeBackCommand, TakingBack
 from kvorum.cli.keys.verdict_texts import (
     by_release,
     describe_rejection,
@@ -63,7 +63,6 @@ def check_verdicts(
         verdicts = wait.verdicts(write) if is_kept else take_back.wait()
     except SettingsRejected as failure:
         if run is not None:
-            run.is_taken_back = isinstance(failure, TakenBack)
             run.journal.is_compacted |= isinstance(failure.__cause__, Compacted)
         with suppress(Unprintable):  # Its report would say that the change is stored.
             print_result()
@@ -93,7 +92,7 @@ def _require_verdicts(
         return
     if not arguments.keep_rejected:
         hint = "A later rejection takes nothing back. `kvorum status` will show it."
-        raise SettingsRejected(Exit.NO_VERDICT, f"{outcome}, but {problem}", hint=hint)
+        raise SettingsRejected(Exit.NOT_IN_FORCE, f"{outcome}, but {problem}", hint=hint)
     if wait.error is not None:
         console.warn(printable(f"warning: {problem}"))
 

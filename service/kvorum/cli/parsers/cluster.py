@@ -109,6 +109,9 @@ Show the health of the cluster and of each member. On a terminal, the table refr
 press q. One endpoint is enough, because it reports on all members; list all to also check that
 each is reachable from here. LAG is the number of log entries that a node is behind.
 
+Notes name rejected settings and the mirrors that are stuck or stale. They do not change the exit
+code.
+
 exit codes: 0 healthy, 4 health issues (listed below the table), 5 no leader or no reachable node.
 
 examples:

@@ -34,6 +34,9 @@ Set a key. VALUE is stored as JSON if it is valid JSON, and as a string otherwis
 standard input (`-`) or --file are stored as raw bytes. If the key holds plain text, as etcd clients
 write it, a string stays plain text. A VALUE that starts like JSON but is invalid needs --string.
 
+If a running application validates the key, it is asked first, and an invalid value is not stored.
+The command then waits until the change is in force, and names the instances that lack it.
+
 examples:
   kvorum put greeting hello
   kvorum put config/limits '{"rate": 100}'
@@ -182,7 +185,7 @@ MESSAGE = optional(
 )
 KEEP_REJECTED = flag(
     "--keep-rejected",
-    "keep the change, and succeed, even if a running application rejects it or gives no verdict",
+    "store the change without asking the running applications, and succeed even if they reject it",
 )
 REQUEST_ID = optional(
     "--request-id ID",

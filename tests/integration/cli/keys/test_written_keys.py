@@ -1,4 +1,4 @@
-"""Every writing command asks for the verdicts on exactly the keys that it wrote."""
+"""Every writing command awaits the mirrors of exactly the keys that it wrote."""
 
 import json
 from collections.abc import Collection
@@ -27,7 +27,7 @@ from tests.support.cli.command_line import CommandLine
         ("rollback --prefix @ --to FIRST --dry-run", "", ""),
     ],
 )
-def test_verdicts_are_shown_for_the_written_keys(
+def test_the_mirrors_of_the_written_keys_are_awaited(
     kvorum: CommandLine, own: str, line: str, stdin: str, written: str
 ) -> None:
     first = kvorum("put", f"{own}a", "1", "-o", "raw").out.strip()
@@ -39,7 +39,7 @@ def test_verdicts_are_shown_for_the_written_keys(
 
     with pytest.MonkeyPatch.context() as patch:
         for module in (commands, deleting, importing, rollback, txn):
-            patch.setattr(module, "check_verdicts", show)
+            patch.setattr(module, "await_rollout", show)
         words = line.replace("@", own).replace("FIRST", first).split()
         kvorum(*words, redirected=stdin.replace("@", own).encode(), code=None)
     assert asked == written.replace("@", own).split()
@@ -51,7 +51,7 @@ def test_a_large_import_asks_only_about_its_own_folders(
 ) -> None:
     asked = []
     monkeypatch.setattr("kvorum.bulk.key_changes.NAMED_KEYS_MAX", 3)
-    monkeypatch.setattr(importing, "check_verdicts", lambda *_, **write: asked.append(write))
+    monkeypatch.setattr(importing, "await_rollout", lambda *_, **write: asked.append(write))
     names = [own + form.format(number) for number in range(20)] + [f"{own}big/last/rate"]
     kvorum("import", "-", "--format", "json", stdin=json.dumps(dict.fromkeys(names, 1)).encode())
     (write,) = asked

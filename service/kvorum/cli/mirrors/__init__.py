@@ -1,0 +1,1 @@
+"""What the running applications say about a write, and the `mirrors` command."""
