@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from itertools import chain, islice
@@ -32,7 +32,14 @@ from kvorum.bulk.planning.room import check_quotas, import_shortage
 from kvorum.bulk.resuming import CannotResume, interrupted_replacement, written_positions
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.settings_types.validating import NoKeys, Validators
-from kvorum.bulk.writing.batching import OPERATIONS_MAX, Batch, ValueLimits, batches, check_accepted
+from kvorum.bulk.writing.batching import (
+    OPERATIONS_MAX,
+    Batch,
+    ValueLimits,
+    batches,
+    change_of,
+    check_accepted,
+)
 from kvorum.bulk.writing.import_batches import (
     FAILURES_KEPT,
     SUFFIX,
@@ -45,10 +52,12 @@ from kvorum.bulk.writing.import_batches import (
     save_state,
 )
 from kvorum.bulk.writing.journal import Journal, StepRejected
+from kvorum.bulk.writing.whole_check import check_dry_run, checked_whole
 from kvorum.client.errors import (
     ClientError,
     Conflict,
     Refused,
+    SettingsRejected,
 )
 from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
@@ -58,6 +67,7 @@ from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import ends_in_separator, printable
 lazy from kvorum.bulk.planning.preview import Preview
+lazy from kvorum.schemas.checks import CheckReport
 
 PARALLEL_MAX = 64
 
@@ -104,6 +114,7 @@ class ImportResult(NamedTuple):
     rewritten: int = 0  # keys that a dry run would write with the value that they have
     kept: Sequence[StoreChange] | None = None  # of a merge
     shortage: str = ""  # the limit that would reject the changes of a dry run
+    check: CheckReport | None = None  # of a dry run, if the applications could be asked
 
 
 def _written(entries: Mapping[str, Entry]) -> Mapping[str, Entry]:
@@ -114,14 +125,26 @@ def _is_skipped(entry: Entry) -> bool:
     return entry.had_lease or entry.is_record
 
 
+def _read_ahead(held: list[Batch], remaining: Iterator[Batch]) -> Iterator[Entry]:
+    """Yield the entries of the held batches, and then of further ones, which are held too."""
+    for batch in held:
+        yield from batch.entries
+    for batch in remaining:
+        held.append(batch)
+        yield from batch.entries
+
+
 class FileImport:
-    """One import. It calls ``connect`` only once the file is validated, and only if needed."""
+    """One import. It calls ``connect`` only once the file is validated, and only if needed.
+
+    ``connect`` returns the same client each time, which the caller closes.
+    """
 
     def __init__(
         self,
         source: Source,
         options: ImportOptions,
-        connect: Callable[[], AbstractContextManager[ToolClient]],
+        connect: Callable[[], ToolClient],
         reporter: Reporter,
         journal: Journal,
         *,
@@ -162,16 +185,16 @@ class FileImport:
             source.keep()
         # Read the whole file first, so that nothing is written if it has a fatal error.
         total = None if source.is_stream else sum(1 for _ in source.entries())
-        with self._connect() as client:
-            entries = self._entries()
-            first = list(islice(entries, 1))  # Only this shows that a stream has an array.
-            if source.is_document:
-                self._check_accepted(client)
-            if source.is_settings and (source.flattens or source.prefix):
-                self._check_overlaps(client)
-            if total is not None:
-                check_quotas(client, self._written_entries, options.batch)
-            return self._load(client, chain(first, entries), total)
+        client = self._connect()
+        entries = self._entries()
+        first = list(islice(entries, 1))  # Only this shows that a stream has an array.
+        if source.is_document:
+            self._check_accepted(client)
+        if source.is_settings and (source.flattens or source.prefix):
+            self._check_overlaps(client)
+        if total is not None:
+            check_quotas(client, self._written_entries, options.batch)
+        return self._load(client, chain(first, entries), total)
 
     def _check_options(self) -> None:
         source = self._source
@@ -193,8 +216,7 @@ class FileImport:
     def _validate(self) -> None:
         entries, deleted = self._final_entries()
         self._skipped = Skipped()  # The import counts them again.
-        with self._connect() as client:
-            self._validate_result(client, entries, deleted=deleted)
+        self._validate_result(self._connect(), entries, deleted=deleted)
 
     def _validate_result(
         self,
@@ -237,8 +259,7 @@ class FileImport:
     def _why_unreadable(self) -> str:
         """Return why the stored keys cannot be read, or "" if they can."""
         try:
-            with self._connect() as client:
-                client.count(prefix=self._source.folder)
+            self._connect().count(prefix=self._source.folder)
         except (ClientError, ToolError) as error:
             return str(error)
         return ""
@@ -269,16 +290,15 @@ class FileImport:
             preview.add(entry)
             total += 1
             deleted += entry.is_delete
-        invalid, why_not_compared, shortage = self._invalid, "", ""
+        invalid, why_not_compared = self._invalid, ""
         try:
             if self._lookup_error:
                 raise self._lookup_error
-            with (
-                self._connect() as client,
-                self._reporter.progress("comparing", total) as on_progress,
-            ):
+            client = self._connect()
+            with self._reporter.progress("comparing", total) as on_progress:
                 preview.compare(client, on_progress, partial(self._accepted, ValueLimits(client)))
-                shortage = import_shortage(client, preview.in_file_order(), self._options.batch)
+            shortage = import_shortage(client, preview.in_file_order(), self._options.batch)
+            report = check_dry_run(client, preview, self._warn, prefix=self._source.folder)
         except (ClientError, ToolError) as error:
             if self._options.must_compare or isinstance(error, StepRejected):
                 raise
@@ -294,6 +314,7 @@ class FileImport:
             revert_limits=preview.revert_limits,
             rewritten=preview.rewritten,
             shortage=shortage,
+            check=report,
         )
 
     def _accepted(self, limits: ValueLimits, changes: list[KeyChange]) -> list[KeyChange]:
@@ -369,43 +390,44 @@ class FileImport:
         self._check_not_empty(entries)
         options = self._options
         check = partial(self._check_doubling, entries)
-        shortage = ""
-        with self._connect() as client:
-            scope = Scope(self._source.folder, is_prefix=True)
-            reconciler = Reconciler(
-                client,
-                scope,
-                entries.values(),
-                self._journal,
-                same=self._same,
-                ends_ttls=not options.merge,
-                warn=self._warn,
-            )
-            deploy = Deploy(
-                client,
-                scope,
-                entries,
-                self._warn,
-                deleted=deleted,
-                has_only_strings=self._source.has_only_strings,
-            )
-            merged = deploy.plan_merge(reconciler, check) if options.merge else None
-            if merged and options.validators:
-                self._validate_result(client, entries, kept={each.key for each in deploy.kept})
-            if options.dry_run:
-                plan = merged or reconciler.plan()
-                if not merged:
-                    check(plan)
-                ValueLimits(client).check(plan.changes)
-                shortage = reconciler.shortage(plan)
-                replaced, changes = Replaced(plan.revision), plan.changes
-            else:
-                revision = self._write_replacement(client, reconciler, deploy, merged, check)
-                replaced, changes = Replaced(revision, reconciler.revisions), reconciler.changes
-                for change in changes:
-                    self._sent.add(change.key)
-            if not merged:  # A merge overwrites no change of another user.
-                changes = self._with_authors(client, scope, changes, set(replaced.writes))
+        shortage, report = "", None
+        client = self._connect()
+        scope = Scope(self._source.folder, is_prefix=True)
+        reconciler = Reconciler(
+            client,
+            scope,
+            entries.values(),
+            self._journal,
+            same=self._same,
+            ends_ttls=not options.merge,
+            warn=self._warn,
+        )
+        deploy = Deploy(
+            client,
+            scope,
+            entries,
+            self._warn,
+            deleted=deleted,
+            has_only_strings=self._source.has_only_strings,
+        )
+        merged = deploy.plan_merge(reconciler, check) if options.merge else None
+        if merged and options.validators:
+            self._validate_result(client, entries, kept={each.key for each in deploy.kept})
+        if options.dry_run:
+            plan = merged or reconciler.plan()
+            if not merged:
+                check(plan)
+            ValueLimits(client).check(plan.changes)
+            shortage = reconciler.shortage(plan)
+            report = check_dry_run(client, plan.changes, self._warn, prefix=scope.name)
+            replaced, changes = Replaced(plan.revision), plan.changes
+        else:
+            revision = self._write_replacement(client, reconciler, deploy, merged, check)
+            replaced, changes = Replaced(revision, reconciler.revisions), reconciler.changes
+            for change in changes:
+                self._sent.add(change.key)
+        if not merged:  # A merge overwrites no change of another user.
+            changes = self._with_authors(client, scope, changes, set(replaced.writes))
         blocked = [] if merged else reconciler.blocked
         return ImportResult(
             len(entries) - len(blocked) - sum(each.key in entries for each in deploy.kept),
@@ -418,6 +440,7 @@ class FileImport:
             blocked=blocked,
             kept=deploy.kept if merged else None,
             shortage=shortage,
+            check=report,
         )
 
     def _with_authors(
@@ -443,18 +466,28 @@ class FileImport:
     ) -> int:
         """Write the result of a merge, or else all differences. Return the resulting revision."""
 
-        def prepare(plan: Plan) -> None:
+        @contextmanager
+        def starting(plan: Plan) -> Iterator[None]:
             check(plan)
             self._resume(client, reconciler)
             if deploy.has_base:
-                deploy.start_replacement(reconciler, plan)
-
-        with self._continuing():
-            if merged:
-                self._resume(client, reconciler)
-                revision = deploy.write_merge(reconciler, merged)
+                with reconciler.checked(plan):  # A refused deploy must not touch the base.
+                    deploy.start_replacement(reconciler, plan)
+                    yield
             else:
-                revision = replace(reconciler, prepare, deploy.check_not_overtaken)
+                yield
+
+        try:
+            with self._continuing():
+                if merged:
+                    self._resume(client, reconciler)
+                    revision = deploy.write_merge(reconciler, merged)
+                else:
+                    revision = replace(reconciler, starting, deploy.check_not_overtaken)
+        except SettingsRejected:  # If it could not ask beforehand, the deploy has started.
+            if not self._journal.may_have_changed:
+                deploy.cancel()
+            raise
         deploy.finish(reconciler.changes)
         if not self._source.is_transient and self._state_file.exists():
             self._remove_state()
@@ -543,8 +576,7 @@ class FileImport:
     @cached_property
     def _plain_types(self) -> Mapping[str, str]:
         try:
-            with self._connect() as client:
-                return plain_types_of_entries(client, self._source.entries())
+            return plain_types_of_entries(self._connect(), self._source.entries())
         except (ClientError, ToolError) as error:
             options = self._options
             if options.must_compare or not options.dry_run:
@@ -579,12 +611,13 @@ class FileImport:
             self._journal.begin(client, state.changeset),
             last_written=max(written, default=-1),
         )
-        remaining = self._marked(state, batches(self._remaining(entries, importer, written), batch))
+        remaining = batches(self._remaining(entries, importer, written), batch)
         with (
+            self._checked(client, remaining, state.done, written) as remaining,
             self._continuing(),
             self._reporter.progress("importing", total) as on_progress,
         ):
-            importer.run(remaining, on_progress)
+            importer.run(self._marked(state, remaining), on_progress)
         self._journal.mark_complete()
         self._remove_state()
         counts = importer.total
@@ -596,6 +629,31 @@ class FileImport:
             deleted=counts.deleted,
             written=self._sent if counts.imported or counts.deleted else None,
         )
+
+    @contextmanager
+    def _checked(
+        self, client: ToolClient, remaining: Iterator[Batch], done: int, written: set[int]
+    ) -> Iterator[Iterator[Batch]]:
+        """Ask the applications about the remaining batches as a whole, and yield those batches.
+
+        A stream can be read only once, so the batches that the check reads are held in memory.
+        """
+        held = list(islice(remaining, 1))
+        if all(batch.is_last for batch in held):  # The node checks a single batch as it writes it.
+            yield iter(held)
+            return
+        source = self._source
+        is_stream = source.is_stream and not source.is_document
+        entries = (entry for number, entry in self._entries_from(done) if number not in written)
+        changes = map(change_of, _read_ahead(held, remaining) if is_stream else entries)
+        with checked_whole(client, changes, self._warn, prefix=source.folder, is_stream=is_stream):
+            yield chain(held, remaining)
+
+    def _entries_from(self, position: int) -> Iterator[tuple[int, Entry]]:
+        """Read the file again, and yield the entries to write from a position on."""
+        for number, entry in islice(enumerate(self._entries()), position, None):
+            if isinstance(entry, Entry) and not _is_skipped(entry):
+                yield number, entry
 
     def _marked(self, state: ImportState, remaining: Iterator[Batch]) -> Iterator[Batch]:
         """Yield the batches. SIGKILL can follow the first of several, so leave a state before."""
@@ -641,12 +699,7 @@ class FileImport:
         if state is None:
             self._remove_state()
             return ImportState(job), set()
-        remaining = (
-            (number, entry)
-            for number, entry in islice(enumerate(self._entries()), state.done, None)
-            if isinstance(entry, Entry) and not _is_skipped(entry)
-        )
-        written = written_positions(client, state, remaining)
+        written = written_positions(client, state, self._entries_from(state.done))
         self._reporter.warn(
             f"continuing changeset {state.changeset} after {state.done + len(written)} entries"
         )

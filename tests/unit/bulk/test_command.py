@@ -25,6 +25,7 @@ def test_a_replacement_that_fails_midway_reports_what_was_written(
             key_page([], revision=1),
             ok(problem="", cursor=""),  # There is room for the result.
             *[ok(succeeded=True, results=[], revision=1, requestId="r")] * 2,  # the checks
+            ok(rollout="complete", groups=[]),  # No mirror follows the keys.
             ok(problem="", cursor=""),  # The puts can come first.
             first,
             problem_response(507, "full", "the store is full"),

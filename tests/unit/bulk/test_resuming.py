@@ -40,6 +40,7 @@ class Cluster:
     def __init__(self, before_write=lambda _keys: None):
         self.before_write = before_write
         self.written = set()
+        self.checks = SimpleNamespace(mode="skip")
         self.cluster = SimpleNamespace(members=lambda: SimpleNamespace(cluster_id="c"))
         self.quotas = SimpleNamespace(list=tuple)
         self.executor = SimpleNamespace(
@@ -86,7 +87,7 @@ def run_import(path, cluster, *, batch=2, parallel=1, on_progress=lambda _done: 
     )
     source = Source(str(path), SourceOptions(), io.StringIO())
     options = ImportOptions(batch=batch, parallel=parallel)
-    return FileImport(source, options, lambda: nullcontext(cluster), reporter, Journal()).run()
+    return FileImport(source, options, lambda: cluster, reporter, Journal()).run()
 
 
 def check_resumes(path, stopped):

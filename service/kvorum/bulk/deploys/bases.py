@@ -154,7 +154,7 @@ class StoredBase:
     def _write(self, record: _Record | None) -> bool:
         operation: Write = delete(self._key) if record is None else put(self._key, record)
         with changing_nothing():  # It changes none of the user's keys.
-            done = self._client.txn(when=self.guard, then=operation)
+            done = self._client.txn(when=self.guard, then=operation, skip_check=True)
         if done.succeeded:
             self._record = record
             self._mod_revision = 0 if record is None else done.revision

@@ -21,11 +21,14 @@ store has room only for the result.
 A merge changes only some of the keys that differ. Each of its transactions compares the revisions
 of just the keys that it writes, because any other write has the same effect as one just after it.
 
+The running applications check one transaction as it is written. They are asked beforehand about
+several, and about a deploy, which first writes its base.
+
 A plan has all keys in memory, but its values are in a :class:`~kvorum.bulk.formats.spool.Spool`.
 """
 
-from collections.abc import Callable, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from functools import cached_property
 from operator import attrgetter
 from typing import NamedTuple
@@ -45,6 +48,7 @@ from kvorum.bulk.writing.journal import (
     StepRejected,
     current_revision,
 )
+from kvorum.bulk.writing.whole_check import checked_whole
 from kvorum.client.errors import Full, TooLarge
 from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
@@ -52,7 +56,7 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.client.txn import Comparison, key, keys
 from kvorum.schemas.lease_ids import has_own_ttl
 from kvorum.util.reporting import ToolError
-from kvorum.util.text import printable
+from kvorum.util.text import common_prefix, printable
 
 ATTEMPTS_MAX = 5
 """How often a replacement is planned while another client interferes."""
@@ -156,6 +160,7 @@ class Reconciler:
         self.conditions: list[Comparison] = []
         """What each transaction of :meth:`write` requires. They displace the last keys' guards."""
         self._written: list[Plan] = []
+        self._checked: Plan | None = None
         self._overtaken_key: str | None = None  # It differed after the last batches.
         self._continued = 0
         self._on_batch: Callable[[Changeset], None] = lambda _changeset: None
@@ -251,7 +256,22 @@ class Reconciler:
             return self._write_atomically(plan, changes)
         except DoesNotFit:
             check_accepted(self._client, changes)
-            return self._write_batches(plan, self._in_fitting_order(changes))
+            with self.checked(plan):
+                return self._write_batches(plan, self._in_fitting_order(changes))
+
+    @contextmanager
+    def checked(self, plan: Plan) -> Iterator[None]:
+        """Ask the applications about a plan that the block writes, unless an outer block has.
+
+        Raises ``SettingsRejected``.
+        """
+        if plan is self._checked or not plan.changes:
+            yield
+            return
+        self._checked = plan
+        prefix = common_prefix([change.key for change in plan.changes])
+        with checked_whole(self._client, plan.changes, self._warn, prefix=prefix):
+            yield
 
     def write_unless_changed(self, plan: Plan, start: Callable[[], Comparison]) -> bool:
         """Write a plan. Stop, and return False, if another client has written one of its keys.
@@ -261,12 +281,13 @@ class Reconciler:
         changes = sorted(plan.changes, key=lambda change: -_size_bytes(change))
         self._check_room(changes)
         check_accepted(self._client, changes)
-        guard = start()
-        if len(changes) <= CHANGES_MAX and sum(map(_size_bytes, changes)) <= BYTES_MAX:
-            with suppress(TooLarge):  # The node's limit of a request is lower.
-                return self._write_guarded(plan, [changes], guard)
-        changes = self._in_fitting_order(changes)
-        return self._write_guarded(plan, list(change_batches(changes, CHANGES_MAX)), guard)
+        with self.checked(plan):
+            guard = start()
+            if len(changes) <= CHANGES_MAX and sum(map(_size_bytes, changes)) <= BYTES_MAX:
+                with suppress(TooLarge):  # The node's limit of a request is lower.
+                    return self._write_guarded(plan, [changes], guard)
+            changes = self._in_fitting_order(changes)
+            return self._write_guarded(plan, list(change_batches(changes, CHANGES_MAX)), guard)
 
     def _write_guarded(self, plan: Plan, batches: list[list[KeyChange]], guard: Comparison) -> bool:
         revisions = plan.changed_revisions
@@ -391,22 +412,19 @@ def _size_bytes(change: KeyChange) -> int:
 
 def replace(
     reconciler: Reconciler,
-    check: Callable[[Plan], None],
+    starting: Callable[[Plan], AbstractContextManager[None]],
     on_lost_race: Callable[[], None] = lambda: None,
 ) -> int:
     """Return a revision at which the stored keys equal the wanted ones. Raises ``ToolError``.
 
-    It plans again if another client interferes, unless ``on_lost_race`` raises. ``check`` raises if
-    a plan must not be started.
+    It plans again if another client interferes, unless ``on_lost_race`` raises. Until a key is
+    written, each plan runs inside ``starting``, which raises if the plan must not be started.
     """
     key = None
     for attempt in range(1, ATTEMPTS_MAX + 1):
         plan = reconciler.plan()
-        if not reconciler.revisions:
-            check(plan)
-        if not plan.changes:
-            return plan.revision
-        revision = reconciler.write(plan, may_split=True)
+        with nullcontext() if reconciler.revisions else starting(plan):
+            revision = reconciler.write(plan, may_split=True) if plan.changes else plan.revision
         if revision is not None:
             return revision
         on_lost_race()

@@ -11,6 +11,7 @@ from itertools import batched
 from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.formats.spool import Spooled
 from kvorum.bulk.key_changes import KeyChange, Value
+from kvorum.bulk.writing.batching import change_of
 from kvorum.client.errors import Full, Refused, UnexpectedAnswer
 from kvorum.client.model import JSON_TYPE, KeyValue
 from kvorum.client.tool_client import ToolClient
@@ -94,7 +95,7 @@ def check_quotas(client: ToolClient, entries: Callable[[], Iterable[Entry]], bat
     def limited() -> Iterator[Entry]:
         return (entry for entry in entries() if entry.is_delete or entry.key.startswith(prefixes))
 
-    if not prefixes or not import_shortage(client, map(_change, limited()), batch):
+    if not prefixes or not import_shortage(client, map(change_of, limited()), batch):
         return
     preview = Preview()  # A key that is repeated in another request has counted twice.
     for entry in limited():
@@ -102,10 +103,6 @@ def check_quotas(client: ToolClient, entries: Callable[[], Iterable[Entry]], bat
     preview.compare(client, lambda _done: None, lambda changes: changes)
     if problem := import_shortage(client, preview.in_file_order(), batch):
         raise Full(f"{problem}. Nothing was changed")
-
-
-def _change(entry: Entry) -> KeyChange:
-    return KeyChange(entry.key, None, None if entry.is_delete else entry)
 
 
 def growth_bytes(change: KeyChange) -> int:

@@ -66,6 +66,11 @@ def entry_of(change: KeyChange) -> Entry:
     return Entry(0, change.key, b"" if change.new is None else change.new.raw)
 
 
+def change_of(entry: Entry) -> KeyChange:
+    """Return the change that an entry makes, without the key's stored value."""
+    return KeyChange(entry.key, None, None if entry.is_delete else entry)
+
+
 def change_batches(
     changes: list[KeyChange], count_max: int = OPERATIONS_MAX
 ) -> Iterator[list[KeyChange]]:
@@ -153,7 +158,7 @@ def _may_be_deep(value: Value) -> bool:
 def _rejection(client: ToolClient, changes: list[KeyChange]) -> InvalidRequest | TooLarge | None:
     try:
         with changing_nothing():
-            client.txn(otherwise=[change.operation for change in changes])
+            client.txn(otherwise=[change.operation for change in changes], skip_check=True)
     except (InvalidRequest, TooLarge) as error:
         return error
     return None

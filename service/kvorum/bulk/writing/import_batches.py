@@ -24,7 +24,7 @@ from kvorum.bulk.formats.entries import Entry
 from kvorum.bulk.writing.batching import Batch
 from kvorum.bulk.writing.journal import Journal
 from kvorum.client import Client
-from kvorum.client.errors import Conflict, Full, NotSignedIn, Refused
+from kvorum.client.errors import Conflict, Full, NotSignedIn, Refused, SettingsRejected
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.txn import delete, put
 from kvorum.storage.fs import OsFileSystem
@@ -315,7 +315,7 @@ class Importer:
             with self.journal.sending(changes=len(entries)):
                 done = self.client.batch(operations, changeset=self.changeset)
                 self.journal.record(len(entries), done.revision)
-        except Conflict, Full, NotSignedIn:  # not caused by any one entry
+        except Conflict, Full, NotSignedIn, SettingsRejected:  # not caused by any one entry
             raise
         except Refused as error:
             if len(entries) > 1:

@@ -179,7 +179,8 @@ def current_revision(client: ToolClient, key: str) -> int:
         list(items)  # Its revision is known after it was read.
         return int(items.revision)
     with suppress(InvalidRequest, PermissionDenied), changing_nothing():
-        return client.txn(otherwise=delete(key)).revision  # This branch never runs.
+        # This branch never runs.
+        return client.txn(otherwise=delete(key), skip_check=True).revision
     return int(client.executor.run(calls.node_status()).store["revision"])
 
 

@@ -1,8 +1,8 @@
 """The `kvorum import` command."""
 
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
-from functools import partial
+from contextlib import ExitStack, contextmanager
+from functools import cache, partial
 
 from kvorum.bulk.deploys.conflicts import MergeConflict
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
@@ -123,9 +123,9 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
     kind = _ReplaceRun if options.replace else _ImportRun
     run = kind(arguments, console)
     run.reads_stream = source.is_transient
-    connect = partial(_connect, arguments)
     values = arguments.values if as_json else shows_values(arguments, console.stderr)
-    with run.running(is_enabled=not options.dry_run):
+    with run.running(is_enabled=not options.dry_run), ExitStack() as stack:
+        connect = cache(lambda: stack.enter_context(_connect(arguments)))
         try:
             result = FileImport(
                 source, options, connect, reporter, run.journal, warn=reporter.warning

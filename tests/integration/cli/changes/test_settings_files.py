@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterator
+from contextlib import nullcontext
 from typing import Any
 
 import pytest
@@ -163,7 +164,7 @@ class TestReplace:
         reconciler = Reconciler(client, Scope(own, is_prefix=True), entries, Journal())
         if interference == "put forever":
             with pytest.raises(ToolError, match="another client keeps changing"):
-                replace(reconciler, lambda _: None)
+                replace(reconciler, nullcontext)
         else:
-            replace(reconciler, lambda _: None)
+            replace(reconciler, nullcontext)
             assert stored(client, own) == {"same": 1, "new": 1}
