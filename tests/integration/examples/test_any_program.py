@@ -1,6 +1,5 @@
 """The commands of the guide "Configure any program" work, with real nginx and Node.js."""
 
-import configparser
 import json
 import os
 import re
@@ -91,7 +90,7 @@ def reader(node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
         yield Reader(node, stack)
 
 
-def test_a_json_file_a_second_prefix_and_the_unit(reader: Reader) -> None:
+def test_a_json_file_and_a_second_prefix(reader: Reader) -> None:
     [first], [canary] = map(
         blocks, ("A JSON file with a schema", "Try a change on one instance first")
     )
@@ -104,29 +103,46 @@ def test_a_json_file_a_second_prefix_and_the_unit(reader: Reader) -> None:
     reader.follow(f"$ {to_all}")
     eventually("the others have the change", lambda: read("shop.json") == {"rate": 500})
 
-    unit = configparser.ConfigParser()
-    unit.read_string(re.sub(r"/etc/shop/|/var/lib/", "", *blocks("systemd")))
-    Path(unit["Service"]["StateDirectory"]).mkdir()
-    reader.kvorum(*unit["Service"]["ExecStartPre"].split()[1:])
-    assert read("shop/shop.json") == {"rate": 500}
-    assert unit["Service"]["ExecStartPre"] == unit["Service"]["ExecStart"] + " --once"
+
+def test_the_units_write_the_file_and_reload_what_changed_during_a_restart(reader: Reader) -> None:
+    units = re.sub(r"/etc/shop/|/var/lib/shop/|\\\n", "", "".join(blocks("systemd")))
+    once, mirror = re.findall(
+        r"^ExecStart\w*=(.*)", units.replace(" shop/", " unit/"), re.MULTILINE
+    )
+    Path("schema.json").write_text("{}")
+    install("sudo", 'echo "$*" > reloaded')
+    assert reader.start(once).wait() == 1, "there are no settings yet"
+    reader.kvorum("put", "unit/rate", "1")
+    assert (reader.start(once).wait(), read("shop.json")) == (0, {"rate": 1})
+    reader.kvorum("put", "unit/rate", "2")
+    reader.start(mirror)
+    eventually("the service is reloaded", Path("reloaded").exists)
+    assert read("shop.json") == {"rate": 2}
 
 
-def test_systemd_accepts_the_unit(tmp_path: Path) -> None:
-    [text], unit = blocks("systemd"), tmp_path / "shop-settings.service"
-    unit.write_text(text.replace("=kvorum ", f"={Path(sys.executable).with_name('kvorum')} "))
-    command = ["systemd-analyze", "verify", "--recursive-errors=no", unit]
+def test_systemd_accepts_the_units(tmp_path: Path) -> None:
+    drop_in, mirror = blocks("systemd")
+    units = {"shop.service": f"{drop_in}ExecStart=true\n", "shop-settings.service": mirror}
+    program = Path(sys.executable).with_name("kvorum")
+    for name, text in units.items():
+        (tmp_path / name).write_text(text.replace("=kvorum ", f"={program} "))
+    command = ["systemd-analyze", "verify", "--recursive-errors=no", *tmp_path.iterdir()]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
-    assert (done.returncode, unit.name in done.stderr) == (0, False), done.stderr
+    assert (done.returncode, "shop" in done.stderr) == (0, False), done.stderr
+
+
+def install(name: str, script: str) -> None:
+    """Put a shell script on the reader's PATH."""
+    Path("bin").mkdir(exist_ok=True)
+    Path("bin", name).write_text(f"#!/bin/sh\n{script}\n")
+    Path("bin", name).chmod(0o755)
 
 
 def install_nginx(reader: Reader) -> None:
     """Start nginx without a site. The command `nginx` keeps all files in this directory."""
     here = Path.cwd()
     options = f"-e stderr -p {here} -c {here}/nginx.conf -g 'daemon off; pid nginx.pid;'"
-    Path("bin").mkdir()
-    Path("bin/nginx").write_text(f'#!/bin/sh\nexec {nginx_program()} {options} "$@"\n')
-    Path("bin/nginx").chmod(0o755)
+    install("nginx", f'exec {nginx_program()} {options} "$@"')
     Path("nginx.conf").write_text("events {}\n")
     reader.start("nginx")
     eventually("nginx has started", Path("nginx.pid").exists)

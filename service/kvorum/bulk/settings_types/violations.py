@@ -26,6 +26,7 @@ _SHOWN_ARGUMENT = re.compile(r"type|format|multipleOf|(exclusive)?[mM](in|ax)[a-
 """The rules whose argument cannot be a value of the settings."""
 _FORBIDDEN = "falseSchema"
 
+type _Scalar = str | int | float | bool
 type Place = tuple[str | int, ...]
 type Conversions = dict[Place, object]
 
@@ -65,7 +66,7 @@ def conversions_for(violation: Violation, document: Document) -> Conversions:
     return {}
 
 
-def _readings(value: object) -> Iterator[str | float]:
+def _readings(value: object) -> Iterator[_Scalar]:
     """Yield what else a scalar can mean."""
     if not isinstance(value, str | int | float):
         return
@@ -81,7 +82,7 @@ def _readings(value: object) -> Iterator[str | float]:
         yield BOOLEANS[line.lower()]
 
 
-def _satisfies(reading: str | float, violation: Violation) -> bool:
+def _satisfies(reading: _Scalar, violation: Violation) -> bool:
     if violation.rule != "type":
         is_boolean = isinstance(reading, bool)  # For Python, True equals 1.
         options = _options(violation)
