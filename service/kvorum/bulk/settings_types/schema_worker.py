@@ -140,7 +140,10 @@ def _mistake(error: ValidationError, pointer: str = "#") -> _Mistake:
         )
     place = "/".join([pointer, *map(str, error.instance_path)])
     if isinstance(error.kind, Kind.Format) and error.kind.format == "regex":
-        return _Mistake(f"at {place}, {error.message} in the syntax of JavaScript with the flag u")
+        return _Mistake(
+            f"at {place}, {error.message} in the syntax of JavaScript with the flag u. There, a "
+            r"literal brace needs a backslash, \Z is written $, and {,3} is written {0,3}"
+        )
     return _Mistake(f"at {place}, {error.message}")
 
 
