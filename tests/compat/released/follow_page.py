@@ -3,6 +3,8 @@
 ``PYTHONPATH`` can select the release, and ``KVORUM_ENDPOINT`` names a new node. A command must exit
 with the code that the page shows. Its output must match only if it is JSON or a value, because
 text for people may change. Python code must print what its ``# →`` comments show.
+
+The argument is ``FILE``, or ``FILE#HEADING`` to start at that heading.
 """
 
 import json
@@ -80,6 +82,9 @@ def _save(name: str, content: str) -> None:
 if __name__ == "__main__":
     sys.path.append(str(Path.cwd()))  # A page imports the files that it has saved.
     address = os.environ["KVORUM_ENDPOINT"].removeprefix("http://")
-    page = re.sub(r"localhost:808\d", address, Path(sys.argv[1]).read_text(encoding="utf-8"))
+    file, _, heading = sys.argv[1].partition("#")
+    page = re.sub(r"localhost:808\d", address, Path(file).read_text(encoding="utf-8"))
+    if heading:
+        page = page[page.index(f"# {heading}\n") :]
     with ExitStack() as background:
         print(json.dumps(list(follow(page, background))))

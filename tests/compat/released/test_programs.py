@@ -26,7 +26,7 @@ PAGES = (
     "docs/reference/cli.md",
     WITH_USERS,
     "examples/recipes.md",
-    pytest.param("README.md", marks=WITH_CURL),
+    pytest.param("README.md#Quick start", marks=WITH_CURL),  # What precedes it is an excerpt.
     pytest.param("docs/getting-started/tutorial.md", marks=WITH_CURL),
 )
 MIXES = (
