@@ -237,7 +237,9 @@ def endpoint_failure(where: str, reason: str, cause: Cause) -> str:
     """Describe one of a ``ClientError``'s reasons as a sentence about the endpoint ``where``."""
     if cause is Cause.BUSY:
         return f"{where} is temporarily unavailable: {reason}"
-    return f"request to {where} failed: {reason}" if cause is Cause.OTHER else f"{where} {reason}"
+    if cause in (Cause.OTHER, Cause.OTHER_PROTOCOL):
+        return f"request to {where} failed: {reason}"
+    return f"{where} {reason}"
 
 
 def _summary(error: ClientError) -> str:
