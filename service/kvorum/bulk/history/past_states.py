@@ -21,6 +21,7 @@ from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import history_calls, revert_calls
 from kvorum.client.wire.feeds import PAGE_SIZE, Pager
 from kvorum.client.wire.history_calls import NO_FILTERS, Filters, HistoryPage, WireChange
+from kvorum.client.wire.write_checks import without_check
 from kvorum.util.local_time import local_time
 from kvorum.util.reporting import ToolError
 
@@ -231,13 +232,18 @@ def changes_of_changeset(client: ToolClient, changeset: int) -> ChangeHistory:
 
 
 def revert_preview(
-    client: ToolClient, changeset: int, *, values: bool = False
+    client: ToolClient, changeset: int, *, values: bool = False, is_checked: bool = False
 ) -> Iterator[revert_calls.RevertPage]:
-    """Yield the pages of what the revert of a changeset would do now."""
-    page = client.executor.run(revert_calls.preview(changeset, "", values=values))
+    """Yield the pages of what the revert of a changeset would do now.
+
+    If it ``is_checked``, the first page has the answers of the running applications.
+    """
+    first = revert_calls.preview(changeset, "", values=values)
+    executor = client.executor
+    page = executor.run(executor.in_check_mode(first) if is_checked else without_check(first))
     yield page
     while page.cursor:
-        page = client.executor.run(revert_calls.preview(changeset, page.cursor, values=values))
+        page = executor.run(revert_calls.preview(changeset, page.cursor, values=values))
         yield page
 
 

@@ -164,6 +164,7 @@ def run_revert(client: ToolClient, arguments: RevertArguments, console: Console)
             report_dry_run(preview.check, arguments, console)
         return preview.exit_code
     if asks and preview.counts:
+        report_dry_run(preview.check, arguments, console)
         confirm(f"Revert {counted(preview.counts.total(), 'key')} of {preview.title}?", console)
     return _revert(client, preview, arguments, console)
 
@@ -173,7 +174,10 @@ def _preview(
 ) -> _Pages:
     pages = _Pages(arguments.changeset)
     values = shows_values(arguments, console.stderr if asks else console.stdout)
-    changes = pages.changes(revert_preview(client, arguments.changeset, values=values))
+    is_checked = asks or arguments.dry_run  # Otherwise the first step's check is enough.
+    changes = pages.changes(
+        revert_preview(client, arguments.changeset, values=values, is_checked=is_checked)
+    )
     if arguments.dry_run and arguments.output == "json":
         items = (change_fields(change, values=arguments.values) for change in changes)
         console.say_lines(json_block_from_list("changes", items, pages.dry_run_fields))

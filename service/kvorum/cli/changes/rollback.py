@@ -17,6 +17,7 @@ from kvorum.bulk.history.past_states import (
 from kvorum.bulk.planning.reconciling import DoesNotFit, Plan, Reconciler
 from kvorum.bulk.selection import NamedKeys, Selection, named, ranged
 from kvorum.bulk.writing.journal import Journal
+from kvorum.bulk.writing.whole_check import check_dry_run
 from kvorum.cli.changes.history import retention_advice
 from kvorum.cli.changes.previews import (
     change_counts,
@@ -27,7 +28,7 @@ from kvorum.cli.changes.previews import (
 )
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
-from kvorum.cli.mirrors.writes import await_rollout, with_writer
+from kvorum.cli.mirrors.writes import await_rollout, report_dry_run, with_writer
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block_with_list, printable
 from kvorum.cli.parsers.backup_selection import BackupSelection
@@ -36,6 +37,7 @@ from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.shell_commands import check_prefix
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.checks import CheckReport
 from kvorum.util.reporting import InvalidOption, ToolError
 from kvorum.util.text import common_prefix
 lazy from kvorum.cli.backups.point_in_time import keys_of  # not in kvorum-client
@@ -93,10 +95,14 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
         plan = plan._replace(changes=OtherAuthors(client).since(scope, plan.changes, since))
         rollback = _Rollback(run, reconciler, plan, past, arguments, console)
         revision = rollback.carry_out()
-        rollback.print_result(revision)
-        if revision is not None:
-            written = [change.key for change in plan.changes]
-            await_rollout(client, arguments, console, keys=written, revision=revision)
+        keys = [change.key for change in plan.changes]
+        if arguments.dry_run and keys:
+            check = check_dry_run(client, plan.changes, warn, prefix=common_prefix(keys))
+            rollback.print_result(revision, check)
+            report_dry_run(check, arguments, console)
+        else:
+            rollback.print_result(revision)
+            await_rollout(client, arguments, console, keys=keys, revision=revision or 0)
 
 
 def _selection_of(arguments: RollbackArguments) -> Selection:
@@ -244,7 +250,7 @@ class _Rollback(NamedTuple):
             raise _conflict(plan.scope, key, "meanwhile")
         raise _outdated(plan.scope, key)
 
-    def print_result(self, revision: int | None) -> None:
+    def print_result(self, revision: int | None, check: CheckReport | None = None) -> None:
         plan = self.plan
         arguments = self.arguments
         scope = plan.scope
@@ -268,6 +274,8 @@ class _Rollback(NamedTuple):
             **self.run.undo_fields(),
             "warnings": self.warnings,
         }
+        if arguments.dry_run:
+            fields["check"] = check
         if arguments.output == "json":
             changes = (change_fields(change, values=arguments.values) for change in plan.changes)
             self.console.say_lines(json_block_with_list(fields, "changes", changes))

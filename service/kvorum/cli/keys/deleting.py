@@ -3,14 +3,17 @@
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.journal import current_revision
+from kvorum.bulk.writing.whole_check import check_dry_run, checked_whole
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
-from kvorum.cli.mirrors.writes import await_rollout, with_writer
+from kvorum.cli.mirrors.writes import await_rollout, report_dry_run, with_writer
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_from_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
+from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import note_replay
 from kvorum.cli.shell_commands import check_prefix, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
@@ -19,9 +22,10 @@ from kvorum.client.model import KeyValue, RangeDeleted
 from kvorum.client.request import write_id
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
+from kvorum.schemas.checks import CheckReport
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.shell import positionals
-from kvorum.util.text import ELLIPSIS, printable_key
+from kvorum.util.text import ELLIPSIS, common_prefix, printable_key
 
 DELETED_AT_ONCE = 10_000
 """The largest number of keys that a node deletes in one request."""
@@ -65,13 +69,15 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
     if arguments.dry_run and keys:
         return _preview_keys(client, arguments, console)
     if arguments.dry_run:
-        return _preview_range(client, selected, arguments.output, console)
+        return _preview_range(client, selected, arguments, console)
     if len(keys) == 1:
         return _delete_one(client, keys[0], arguments, console)
     if keys:
         each = _KeysDeletion(arguments, console)
         with each.running():
-            code = each.delete(client)
+            warn = ConsoleReporter(console, as_json=each.as_json).warning
+            with checked_whole(client, _deletions(keys), warn, prefix=common_prefix(keys)):
+                code = each.delete(client)
             each.print_undo(arguments.output)
             revision = each.journal.last_revision
             await_rollout(client, arguments, console, keys=each.deleted, revision=revision)
@@ -101,6 +107,10 @@ def _delete_one(client: ToolClient, key: str, arguments: DeleteArguments, consol
     show_written("deleted", key, written, arguments, console, wants_previous=arguments.previous)
     await_rollout(client, arguments, console, keys=[key], revision=written.revision)
     return Exit.DONE
+
+
+def _deletions(keys: Iterable[str]) -> Iterator[KeyChange]:
+    return (KeyChange(key, None, None) for key in keys)
 
 
 def _report_missing(key: str, console: Console, *, as_json: bool) -> int:
@@ -291,23 +301,41 @@ def _preview_keys(client: ToolClient, arguments: DeleteArguments, console: Conso
             found[key] = item
         else:
             code = _report_missing(key, console, as_json=arguments.output == "json")
-    _print_preview(found.values(), len(found), arguments.output, console)
+    warn = ConsoleReporter(console, as_json=arguments.output == "json").warning
+    check = check_dry_run(client, _deletions(found), warn, prefix=common_prefix(arguments.keys))
+    _print_preview(found.values(), len(found), check, arguments.output, console)
+    if found:
+        report_dry_run(check, arguments, console)
     return code
 
 
 def _preview_range(
-    client: ToolClient, selected: _Range, output: str | None, console: Console
+    client: ToolClient, selected: _Range, arguments: DeleteArguments, console: Console
 ) -> int:
     prefix, start, end = selected
     revision = current_revision(client, prefix or start or "")
     count = client.count(prefix=prefix, start=start, end=end, revision=revision)
-    items = client.range(prefix=prefix, start=start, end=end, revision=revision, keys_only=True)
-    _print_preview(items, count, output, console)
+
+    def items() -> Iterator[KeyValue]:
+        yield from client.range(
+            prefix=prefix, start=start, end=end, revision=revision, keys_only=True
+        )
+
+    warn = ConsoleReporter(console, as_json=arguments.output == "json").warning
+    deletions = _deletions(item.key for item in items())  # read only if an application follows them
+    check = check_dry_run(client, deletions, warn, prefix=prefix or "")
+    _print_preview(items(), count, check, arguments.output, console)
+    if count:
+        report_dry_run(check, arguments, console)
     return Exit.DONE
 
 
 def _print_preview(
-    items: Iterable[KeyValue], count: int, output: str | None, console: Console
+    items: Iterable[KeyValue],
+    count: int,
+    check: CheckReport | None,
+    output: str | None,
+    console: Console,
 ) -> None:
     if output == "raw":
         console.say(str(count))
@@ -320,7 +348,7 @@ def _print_preview(
             yield item.key
 
     def last_fields() -> dict[str, object]:
-        return {"deleted": count, "dryRun": True} | limits.fields()
+        return {"deleted": count, "dryRun": True, "check": check} | limits.fields()
 
     if output == "json":
         changes = ({"key": key, "change": "deleted"} for key in counted_keys())

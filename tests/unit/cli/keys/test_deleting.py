@@ -38,7 +38,11 @@ def run_of(
             key = request.url.params.get("start")
             found = {"key": key, "createRevision": 1, "modRevision": 1, "version": 1}
             return key_page([found] if key in stored else [], revision=5)
-        return ok(verdicts=[]) if request.url.path == "/verdicts" else handler(request)
+        if request.url.path == "/mirrors":
+            return ok(rollout="complete", groups=[])
+        response = handler(request)
+        response.headers["kvorum-check"] = "skipped"
+        return response
 
     monkeypatch.setattr(
         session, "ToolClient", partial(ToolClient, transport=httpx.MockTransport(node))

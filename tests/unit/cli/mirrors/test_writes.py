@@ -1,5 +1,6 @@
 """What a command sends and says before and after a write, and its exit code."""
 
+import io
 import json
 import re
 import time
@@ -10,6 +11,10 @@ import msgspec
 import pytest
 from msgspec.structs import replace
 
+from kvorum.cli.arguments import parse
+from kvorum.cli.mirrors.writes import ask_applications
+from kvorum.cli.stdio import Console
+from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.checks import ApplicationResult, CheckReport, CheckState
 from kvorum.schemas.instances import GroupKind, InstanceState, Mirrors, RejectedKey, Rollout
 from kvorum.schemas.verdicts import Remark
@@ -189,3 +194,14 @@ def test_reported_names_cannot_control_the_terminal_or_add_lines(node: Node) -> 
     node.refusal = refusal(text)
     said += node.put(code=1)
     assert ("\x1b" in said, "\nforged" in said) == (False, False)
+
+
+@pytest.mark.parametrize(("output", "lines"), [("table", 2), ("json", 0)])
+def test_a_slow_check_shows_progress(node: Node, output: str, lines: int) -> None:
+    console = Console(io.StringIO(), io.StringIO(), io.StringIO())
+    with ToolClient(endpoints="http://a:1", transport=node.transport) as client:
+        ask_applications(client, parse(["put", "k", "1", "-o", output], {}), console)
+        for waited_s in (5, 10, 15):
+            client.executor.pause(5)
+            client.checks.on_wait(waited_s)
+    assert console.stderr.getvalue().count("an application's check of this change") == lines
