@@ -21,6 +21,7 @@ MODULES = (
     "cluster",
     "executor",
     "holders",
+    "instance",
     "lease",
     "leases",
     "lifecycle",

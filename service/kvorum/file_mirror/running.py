@@ -121,7 +121,7 @@ class Service(Listener):
     def run(self) -> None:
         """Run until an exception, such as ``KeyboardInterrupt``, ends it."""
         with closing(self._installer), closing(self._mirror):
-            self._mirror.start(wait_s=0)
+            self._mirror.start()
             while True:
                 self._do_queued_work()
                 if monotonic() >= self._schedule.due_s:

@@ -26,6 +26,8 @@ from kvorum.schemas.verdicts import Remark
 MIRRORS_ROUTE: Final = "/mirrors"
 STREAM_ROUTE: Final = "/mirrors/stream"
 REPORTS_ROUTE: Final = "/mirrors/reports"
+COUNT_HEADER: Final = "Kvorum-Instances"
+"""In the responses to a stream and to its reports: the node's instances with the same record."""
 
 HEARTBEAT_S: Final = 5
 WORKING_AFTER_S: Final = 1.0

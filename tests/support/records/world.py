@@ -10,7 +10,8 @@ from random import Random
 from typing import Any, NamedTuple
 
 from kvorum.client.mirrors import recorder_plan as plan
-from kvorum.client.mirrors.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_state import typed_state
+from kvorum.client.mirrors.validator import Invalid
 from kvorum.client.wire.calls import Range
 from tests.support.records.store import PREFIX, Store
 
@@ -101,7 +102,7 @@ class Worker:
 
     def __init__(self, world: World, kind: type) -> None:
         self.kind = kind
-        self.state = MirrorState(PREFIX, kind, 5, None, None, application=APPLICATION)
+        self.state = typed_state(PREFIX, kind, 5, None, None, application=APPLICATION)
         self.record = self.state.record
         self.is_started = False
         self._world = world
@@ -153,13 +154,13 @@ class Worker:
             items, revision = yield from self._world.request(
                 lambda: (store.settings(), store.data.revision)
             )
-            checked = self.state.load(items, revision)
+            result = self.state.load(items, revision)
             copies = []
-            for keys in self.record.copy_ranges if checked.error else ():
+            for keys in self.record.copy_ranges if isinstance(result, Invalid) else ():
                 parts = yield from self._world.request(lambda keys=keys: store.range(keys))
                 copies += [copy.decode() for copy in self.record.newest_copies(parts)]
             if not plan.is_outdated(revision, copies):
-                self.state.publish(checked, copies)
+                self.state.publish(result, copies)
                 is_in_order = self.state.report.verdict.valid_revision <= revision
                 assert is_in_order, "a worker uses newer settings than it has read"
                 return revision

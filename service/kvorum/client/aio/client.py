@@ -110,7 +110,7 @@ class AsyncClient:
             default, the client stays with the cluster that it reaches first.
     """
 
-    _executor_class = Executor
+    _executor_class: type[Executor] = Executor
 
     def __init__(
         self,
@@ -1066,8 +1066,8 @@ class AsyncClient:
         """
         with import_lock:
             from kvorum.client.aio.mirror import Mirror
-            from kvorum.client.mirrors.mirror_state import MirrorState
-        state = MirrorState[Any](
+            from kvorum.client.mirrors.mirror_state import typed_state
+        state = typed_state(
             prefix,
             type,
             heartbeat_s,

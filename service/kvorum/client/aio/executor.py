@@ -122,11 +122,15 @@ class Executor(Connections):
         return result
 
     async def open(
-        self, call: Call[Response], timeout_s: Duration | None, stop: asyncio.Event | None = None
+        self,
+        call: Call[Response],
+        timeout_s: Duration | None,
+        stop: asyncio.Event | None = None,
+        router: Router | None = None,
     ) -> OpenStream:
         """Execute a streaming call with retries, and return a stream for the caller to close."""
         streams: list[OpenStream] = []
-        steps = self._attempts(call, timeout_s, self.router)
+        steps = self._attempts(call, timeout_s, router or self.router)
         try:
             with self._span(call) as on_send:
                 await self._drive(steps, stop, streams, on_send)

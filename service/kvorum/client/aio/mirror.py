@@ -4,7 +4,8 @@ import asyncio
 import logging
 import time
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, Self
 
@@ -15,8 +16,9 @@ from kvorum.client.aio.background import (
     run_isolated,
 )
 from kvorum.client.aio.executor import Executor
+from kvorum.client.aio.instance import MirrorInstance
 from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
-from kvorum.client.aio.recorder import Recorder
+from kvorum.client.aio.recorder import FLUSH_S, Recorder
 from kvorum.client.aio.runtime import is_suspended, run_in, wait_for, wait_in_property
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.coordination.clock import lease_clock
@@ -27,14 +29,17 @@ from kvorum.client.errors import (
     Unavailable,
 )
 from kvorum.client.mirrors.mirror_cache import SavedKeys
+from kvorum.client.mirrors.mirror_report import ValidationReport, newest_first
 from kvorum.client.mirrors.mirror_state import Callback, MirrorState, Pulse
+from kvorum.client.mirrors.progress import ProgressTracker, stuck_at
 from kvorum.client.mirrors.recorder_plan import is_outdated
+from kvorum.client.mirrors.validator import Result, Unchecked, Valid
 from kvorum.client.model import MISSING, Change, Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import to_seconds
-from kvorum.client.typed_settings.fields import Checked
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
+from kvorum.schemas.verdicts import is_record
 
 _TURN_S = 1e-6
 """A pause that only lets other work run."""
@@ -72,7 +77,8 @@ class _Bursts:
         try:
             with contained():
                 async for change in self._watch:
-                    self._worker.note_arrival(change)
+                    if self._worker.tracker.arrived(change):
+                        self._worker.on_arrival(change)
                     self._changes.append(change)
                     self._arrived.set()
                     if len(self._changes) >= self._worker.read_ahead:
@@ -115,7 +121,10 @@ class _Bursts:
 
 
 class MirrorWorker(Worker):
-    """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats."""
+    """Reads a mirror's keys, and applies their changes until the watch ends. Then it repeats.
+
+    :mod:`kvorum.client.tool_mirror` extends the methods that have no leading underscore.
+    """
 
     read_ahead = 1
     """The changes that the watch reads during a validation or a callback."""
@@ -128,10 +137,22 @@ class MirrorWorker(Worker):
         self._state = state
         self._watch: Watch | None = None
         self._quiet_s = 0.0
+        self._is_read_wanted = False
         self._waiting: list[asyncio.Event] = []  # One for each call of catch_up().
+        self.tracker = ProgressTracker(state.validator)
+        self._instance: MirrorInstance | None = None
+        if state.identity is not None:
+            self._instance = MirrorInstance(
+                executor, self.name, state.identity, state.validator, self.tracker
+            )
         self._recorder: Recorder | None = None
         if state.record is not None:
-            self._recorder = Recorder(executor, state.record, lambda: self.is_stopped)
+            self._recorder = Recorder(
+                executor,
+                state.record,
+                lambda: self.is_stopped,
+                lambda: 1 if self._instance is None else self._instance.count,
+            )
 
     async def read(self, timeout_s: float | None = None) -> list[Callback]:
         """Read all keys, and the record's copies if they are invalid. Return the callbacks."""
@@ -140,24 +161,58 @@ class MirrorWorker(Worker):
         items = [item async for item in pages]  # noqa: C416, RUF100  # for sync
         if self.is_stopped:
             return []
-        checked = self._state.load(items, pages.revision)
+        self.tracker.read(pages.revision, sum(not is_record(item.key) for item in items))
+        with self._validating(pages.revision):
+            result = self._state.load(items, pages.revision)
         copies: list[SavedKeys] = []
-        if checked.error is not None and self._recorder is not None:
+        if not isinstance(result, Valid) and self._recorder is not None:
             copies = await self._recorder.read_copies(timeout_s)
         if is_outdated(pages.revision, copies):
             return await self.read(timeout_s)
-        return self._publish(checked, copies)
+        return self._publish(result, copies)
 
-    def note_arrival(self, change: Change) -> None:
-        """Let a subclass see a change as soon as the watch delivers it, before its validation."""
+    def on_arrival(self, change: Change) -> None:
+        """Do nothing. It is called as soon as the watch delivers a change of the settings."""
 
-    def _publish(self, checked: Checked, copies: list[SavedKeys]) -> list[Callback]:
+    def on_publication(self) -> None:
+        """Note that the last valid keys are in force, since ``current`` has their value."""
+        keys = self._state.valid_keys
+        self.tracker.applied(0 if keys is None else keys.revision)
+
+    def report(self) -> ValidationReport | None:
+        """Return the verdict and the keys that the record should have."""
+        return self._state.report
+
+    async def submit_report(self) -> None:
+        if self._recorder is not None and not self.is_stopped and (report := self.report()):
+            await self._recorder.submit(report)
+
+    @contextmanager
+    def _validating(self, revision: int) -> Iterator[None]:
+        """Tell the node if the validator raises, because it cannot read another prefix."""
+        try:
+            yield
+        except ClientError as error:
+            self.tracker.validated(revision, stuck_at(revision, Unchecked.after(error)), ())
+            raise
+
+    def _note_publication(self) -> None:
+        if self._instance is None or self._state.validated is None:
+            return
+        keys, result, _accepted = self._state.validated
+        warnings = [] if isinstance(result, Unchecked) else newest_first(result.warnings, keys)
+        self.tracker.validated(keys.revision, stuck_at(keys.revision, result), warnings)
+        self.on_publication()
+
+    def _publish(self, result: Result[Any], copies: list[SavedKeys]) -> list[Callback]:
         if self.is_stopped:
             return []
         # The value that a caller waits for at the start is not a change, so on_change is skipped.
         is_in_caller = current_worker.get() is not self
         is_first = is_in_caller or (self.is_awaited and not self.settled.is_set())
-        return self._state.publish(checked, copies, is_first=is_first)
+        callbacks = self._state.publish(result, copies, is_first=is_first)
+        self._note_publication()
+        return callbacks
 
     async def work(self) -> None:
         retries = Retries(f"{self.name} is disconnected", f"{self.name} is connected again")
@@ -196,15 +251,18 @@ class MirrorWorker(Worker):
         async with watch:
             return await self.read()
 
-    async def _submit_report(self) -> None:
-        if self._recorder and self._state.report and self.failure is None and not self.is_stopped:
-            await self._recorder.submit(self._state.report)
-
     async def _load_and_watch(self, retries: Retries) -> None:
         # A read serves only those calls of catch_up() that were made before it started.
-        served = tuple(self._waiting) if self.preloaded is None else ()
+        served: tuple[asyncio.Event, ...] = ()
+        if self.preloaded is None:
+            self._is_read_wanted = False
+            served = tuple(self._waiting)
         callbacks = await self._load()
-        await self._submit_report()
+        listed_by_s = lease_clock() + FLUSH_S
+        if self.failure is None and not self.is_stopped:
+            if self._instance is not None:
+                self._instance.connect(lambda: self.pulse.is_alive)
+            await self.submit_report()
         # The watch does not resume, because a recovered cluster may have reused its revisions.
         feed = self._state.feed(self.pulse)
         self._watch = Watch(self._executor, feed, timeout_s=None, outage_s=0)
@@ -218,9 +276,13 @@ class MirrorWorker(Worker):
             raise
         async with self._watch:
             retries.succeeded()
+            is_starting = (self.is_awaited or self.is_in_block) and not self.settled.is_set()
+            if self._instance is not None and is_starting and self.failure is None:
+                # The next write of the caller of start() should be checked.
+                await wait_for(self._instance.was_tried, listed_by_s - lease_clock())
             await self._announce(callbacks, served)
             # A later call needs another read, which work() starts as soon as this returns.
-            if all(caught_up.is_set() for caught_up in tuple(self._waiting)):
+            if not self._is_read_wanted:
                 await self._follow(self._watch)
 
     async def _announce(self, callbacks: list[Callback], served: Iterable[asyncio.Event]) -> None:
@@ -248,17 +310,25 @@ class MirrorWorker(Worker):
         if self.is_stopped:
             return
         start_cpu_s = time.thread_time()
-        callbacks = self._state.apply(changes)
+        with self._validating(changes[-1].revision):
+            callbacks = self._state.apply(changes)
         spent_s = time.thread_time() - start_cpu_s
         self._quiet_s = spent_s if spent_s > _SLOW_VALIDATION_S else 0
         if callbacks is not None:
-            await self._submit_report()
+            self._note_publication()
+            await self.submit_report()
             await self._notify(callbacks)
             return
         middle = len(changes) // 2
         for part in (changes[:middle], changes[middle:]):
             await wait_for(self.background.stopped, max(self._quiet_s, _TURN_S))  # For other work.
             await self._apply(part)
+
+    async def read_again(self) -> None:
+        """End the watch, after which all keys are read again."""
+        self._is_read_wanted = True
+        if self._watch is not None:
+            await self._watch.close()
 
     async def catch_up(self, timeout_s: float) -> bool:
         """Have the keys read again, and return whether that has happened in time.
@@ -268,8 +338,7 @@ class MirrorWorker(Worker):
         caught_up = asyncio.Event()
         self._waiting.append(caught_up)
         try:
-            if self._watch is not None:
-                await self._watch.close()
+            await self.read_again()
             return await wait_for(caught_up, timeout_s)
         finally:
             self._waiting.remove(caught_up)
@@ -284,6 +353,8 @@ class MirrorWorker(Worker):
 
     async def close(self) -> None:
         await super().close()
+        if self._instance is not None:
+            await self._instance.close()
         if self._recorder is not None:
             await self._recorder.stop()
         if self._watch is not None:
@@ -291,8 +362,8 @@ class MirrorWorker(Worker):
 
     async def finish(self, _since_s: float) -> None:
         await self.close()
-        if self._recorder and self._state.report and not self._executor.is_closed:
-            await self._recorder.flush(self._state.report)
+        if self._recorder and not self._executor.is_closed and (report := self.report()):
+            await self._recorder.flush(report)
 
 
 class Mirror[T](Recipe[MirrorWorker]):

@@ -41,8 +41,13 @@ class Recorder:
     """One worker's share in keeping a record. Failures to write are logged once, not raised."""
 
     def __init__(
-        self, executor: Executor, record: MirrorRecord, is_stopped: Callable[[], bool]
+        self,
+        executor: Executor,
+        record: MirrorRecord,
+        is_stopped: Callable[[], bool],
+        count_workers: Callable[[], int],
     ) -> None:
+        self._count_workers = count_workers
         self._executor = executor
         self._record = record
         self._is_stopped = is_stopped
@@ -106,7 +111,9 @@ class Recorder:
         """Carry out steps until there is nothing to do. Without a deadline, a stop ends that."""
         state = self._state  # In the synchronous client, a flush can overlap with the last step.
         while self._latest is not None:
-            inputs = plan.Inputs(self._latest, lease_clock(), _random.random())
+            inputs = plan.Inputs(
+                self._latest, lease_clock(), _random.random(), self._count_workers()
+            )
             state, step = plan.next_step(state, outcome, inputs)
             self._state = state
             if not state.is_failing:

@@ -98,8 +98,7 @@ def decode_verdict(item: KeyValue | None) -> StoredVerdict | None:
     if item is not None:
         with suppress(ValueError, RecursionError, msgspec.DecodeError):
             verdict = msgspec.json.decode(item.raw, type=StoredVerdict)
-            newest = max(verdict.revision, verdict.unchecked_revision)
-            return verdict if _is_plausible(newest, item) else None
+            return verdict if _is_plausible(verdict.revision, item) else None
     return None
 
 

@@ -1,15 +1,15 @@
 """What a mirror concludes from a validation: its verdict, and its last valid keys. No I/O."""
 
-from collections.abc import Iterable
-from typing import NamedTuple
+from collections.abc import Iterable, Sequence
+from typing import Any, NamedTuple
 
 import msgspec
 from msgspec.structs import replace
 
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.mirrors.mirror_record import Version
+from kvorum.client.mirrors.validator import Invalid, Valid
 from kvorum.client.model import KeyValue
-from kvorum.client.typed_settings.fields import Checked
 from kvorum.schemas.verdicts import Remark, StoredVerdict
 
 VERDICT_BYTES_MAX = 16 << 10
@@ -37,27 +37,30 @@ def version_of(verdict: StoredVerdict) -> Version:
 
 def report_of(
     keys: SavedKeys,
-    checked: Checked,
+    result: Valid[Any] | Invalid,
     valid: SavedKeys | None,
     valid_revision: int,
 ) -> ValidationReport:
     """Report on ``keys``. The keys ``valid`` were last the stored ones at ``valid_revision``."""
     version = Version.of(keys)
-    written_at = {item.key: item.mod_revision for item in keys.items} if checked.warnings else {}
-    # A long list is cut, and the writer must see the warning about the key that it has written.
-    warnings = sorted(checked.warnings, key=lambda warning: -written_at.get(warning.key, 0))
     verdict = StoredVerdict(
         revision=keys.revision,
         key_count=len(keys.items),
         valid_revision=valid_revision,
-        problems=checked.problems,
-        warnings=warnings,
+        problems=list(result.problems) if isinstance(result, Invalid) else [],
+        warnings=newest_first(result.warnings, keys),
         digest=version.digest,
     )
     verdict = bounded(verdict, keys.prefix, VERDICT_BYTES_MAX)
     if valid is None:
         return ValidationReport(verdict, None, None)
     return ValidationReport(verdict, valid, version if valid is keys else Version.of(valid))
+
+
+def newest_first(warnings: Sequence[Remark], keys: SavedKeys) -> list[Remark]:
+    """Sort warnings by the last write of their keys, so that a cut list has the writer's own."""
+    written_at = {item.key: item.mod_revision for item in keys.items} if warnings else {}
+    return sorted(warnings, key=lambda warning: -written_at.get(warning.key, 0))
 
 
 def changed_keys(old: Iterable[KeyValue], new: Iterable[KeyValue]) -> list[str]:

@@ -9,7 +9,7 @@ from copy import copy
 from datetime import timedelta
 from functools import partial
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any, NamedTuple
 
 from msgspec.structs import replace
 
@@ -20,12 +20,15 @@ from kvorum.client.errors import (
     TypeMismatch,
     Unavailable,
 )
+from kvorum.client.mirrors.instance_calls import Identity
 from kvorum.client.mirrors.mirror_cache import CacheFile, Reader, SavedKeys
 from kvorum.client.mirrors.mirror_record import MirrorRecord
 from kvorum.client.mirrors.mirror_report import ValidationReport, changed_keys, report_of
+from kvorum.client.mirrors.type_validator import RememberingValidator, TypeValidator
+from kvorum.client.mirrors.validator import Invalid, Result, Unchecked, Valid, Validator
 from kvorum.client.model import MISSING, Change, KeyValue
 from kvorum.client.request import Response, to_text, whole_seconds
-from kvorum.client.typed_settings.fields import Checked, Fields, KeysByPrefix
+from kvorum.client.typed_settings.fields import Fields, KeysByPrefix
 from kvorum.client.wire.feeds import WatchFeed, WatchOptions, silence_limit_s
 from kvorum.schemas.verdicts import Remark, is_record
 from kvorum.util.text import printable
@@ -38,15 +41,19 @@ _log = logging.getLogger("kvorum.client")
 type Callback = Callable[[], object]
 
 
-class Keys(Protocol):
-    """The keys below a prefix, in the form in which a validator needs them. See ``Fields``."""
+class Accepted[T](NamedTuple):
+    """Valid keys, and the result of their validation."""
 
-    def set(self, key: str, item: KeyValue | None) -> None: ...
+    keys: SavedKeys
+    result: Valid[T]
 
-    def copy(self, kind: Any) -> Keys: ...
 
-    def check(self, kind: Any, cached: KeysByPrefix | None = None) -> Checked:
-        """Validate the keys. An error without problems means that this was not possible."""
+class Validated[T](NamedTuple):
+    """The stored keys that were validated last, their result, and the newest valid keys."""
+
+    newest: SavedKeys
+    result: Result[T]
+    accepted: Accepted[T] | None
 
 
 class Pulse:
@@ -84,46 +91,48 @@ class MirrorState[T]:
     """The value of a mirror and its callbacks. Only the mirror's background loop changes it.
 
     ``value`` is ``MISSING`` until there is one, and ``revision`` is 0 unless it came from keys.
-    A subclass can replace the validation with a type by overriding :meth:`_new_keys`.
+    ``validator`` has no keys. With an ``identity``, the running mirror is an instance. With
+    ``is_deferred``, the mirror's owner takes the keys from ``validated``, and applies them later.
     """
 
     def __init__(
         self,
         prefix: str,
-        kind: Any,
+        validator: Validator[T],
         heartbeat_s: int | timedelta,
-        cache_file: str | Path | None,
-        reader: Reader,
         *,
-        application: tuple[str, str] | None = None,
+        cache: CacheFile | None = None,
+        record: MirrorRecord | None = None,
+        identity: Identity | None = None,
         default: T = MISSING,
+        is_deferred: bool = False,
     ) -> None:
-        self.prefix = Fields(to_text(prefix, "prefix")).prefix
-        self._fields = self._new_keys(())
+        self.prefix = prefix
+        self.validator = validator
+        self.record = record
+        self.identity = identity
+        self.is_deferred = is_deferred
         self.value: T = MISSING
         self.revision = 0
         self.error: TypeMismatch | None = None
+        self.validated: Validated[T] | None = None
+        self.report: ValidationReport | None = None
         self.on_change: list[Callable[[T], object]] = []
         self.on_error: list[Callable[[TypeMismatch], object]] = []
-        self._kind = kind
         self._default = default
         self._heartbeat_s = whole_seconds(heartbeat_s)
-        self._cache = None if cache_file is None else CacheFile(cache_file, self.prefix, reader)
-        self._items: dict[str, KeyValue] = {}  # Kept only for the cache and the record.
+        self._cache = cache
+        self._stored = validator  # With the keys as of ``_read_revision``.
+        self._items: dict[str, KeyValue] = {}  # The same keys, if anything needs them.
+        self._keeps_items = cache is not None or record is not None or is_deferred
         self._read_revision = 0
-        self._valid: SavedKeys | None = None  # The keys of ``value``.
+        self._accepted: Accepted[T] | None = None  # The keys of ``value``.
         self._valid_revision = 0  # The last revision at which those were the stored keys.
         self._unlogged_source = ""  # The copy or file that ``value`` has just been taken from.
         # What each source last read. One in a cached function reads only in the first validation.
         self._other_keys: dict[str, list[KeyValue]] = {}
         self._unchecked_cache: SavedKeys | None = None  # It needs the keys of another prefix.
         self._warned: set[Remark] = set()
-        if isinstance(default, type):
-            raise TypeError(f"default must be a value, such as {default.__name__}(), not a class")
-        if application is not None and kind is None:
-            raise InvalidRequest("application requires a type, which validates the settings")
-        self.record = None if application is None else MirrorRecord(self.prefix, application, kind)
-        self.report: ValidationReport | None = None
 
     def current(self) -> T:
         """Return the value, or raise the reason why there is none."""
@@ -149,10 +158,10 @@ class MirrorState[T]:
 
     def checkpoint(self) -> Callable[[], None]:
         """Return a function that undoes all later reads, for the pytest plugin."""
-        saved = self.value, self.revision, self.error, self._valid, self._valid_revision
+        saved = self.value, self.revision, self.error, self._accepted, self._valid_revision
 
         def roll_back() -> None:
-            self.value, self.revision, self.error, self._valid, self._valid_revision = saved
+            self.value, self.revision, self.error, self._accepted, self._valid_revision = saved
             self._unchecked_cache = None
             if self._cache is not None:
                 self._cache.discard()
@@ -162,7 +171,12 @@ class MirrorState[T]:
     @property
     def has_accepted(self) -> bool:
         """Whether ``value`` comes from valid keys, instead of standing in for unknown ones."""
-        return self._valid is not None
+        return self._accepted is not None
+
+    @property
+    def valid_keys(self) -> SavedKeys | None:
+        """The keys of ``value``. Their revision is 0 if the cluster has lost it."""
+        return None if self._accepted is None else self._accepted.keys
 
     def fall_back(self) -> None:
         """Unless there is a value, take the cached one, or else the application's default."""
@@ -175,25 +189,21 @@ class MirrorState[T]:
         if self.value is MISSING:
             self.value = self._default
 
-    def load(self, items: Iterable[KeyValue], revision: int) -> Checked:
+    def load(self, items: Iterable[KeyValue], revision: int) -> Result[T]:
         """Replace all keys, and validate them for :meth:`publish`.
 
-        Like that method and :meth:`apply`, this raises the ``ClientError`` of a type's source that
+        Like that method and :meth:`apply`, this raises the ``ClientError`` of a validator that
         cannot read another prefix. The value then stays, and the keys must be loaded again.
         """
-        self._fields = self._new_keys(())
-        self._items = {}
+        keys = {item.key: item for item in items if not is_record(item.key)}
+        self._stored = self.validator.updated(keys)
+        self._items = keys if self._keeps_items else {}
         self._read_revision = revision
-        if self._valid is not None and self._valid_revision > revision:
+        if self._accepted is not None and self._valid_revision > revision:
             # The cluster has lost that revision, so any copy that it has counts as newer.
-            self._valid = replace(self._valid, revision=0)
+            self._accepted = self._accepted._replace(keys=replace(self._accepted.keys, revision=0))
             self._valid_revision = 0
-        for item in items:
-            if not is_record(item.key):
-                self._fields.set(item.key, item)
-                self._keep(item.key, item)
-        self._fields = self._fields.copy(self._kind)  # Only a copy keeps its work for the updates.
-        return self._fields.check(self._kind)
+        return self._validate(self._stored)
 
     def apply(self, changes: Sequence[Change]) -> list[Callback] | None:
         """Apply consecutive revisions with one validation, and return the callbacks to run.
@@ -211,84 +221,87 @@ class MirrorState[T]:
         if not events:
             self._read_revision = changes[-1].revision
             return []
-        fields = self._fields.copy(self._kind)
-        for _revision, event in events:
-            fields.set(event.key, event.item)
-        checked = fields.check(self._kind)
+        written = {event.key: event.item for _revision, event in events}
+        changed = self._stored.updated(written)
+        result = self._validate(changed)
         first, last = events[0][0], events[-1][0]
-        if self.error is None and checked.problems and first != last:
+        if self.error is None and isinstance(result, Invalid) and first != last:
             return None
         if self.error is None:
             # The keys were valid until now. Their own revision may have been compacted long ago.
             self._valid_revision = first - 1
-        self._fields = fields
-        for _revision, event in events:
-            self._keep(event.key, event.item)
+        self._stored = changed
+        for key, item in written.items():
+            self._keep(key, item)
         self._read_revision = last
-        callbacks = self.publish(checked)
+        callbacks = self.publish(result)
         self._read_revision = changes[-1].revision
         return callbacks
 
     def publish(
-        self, checked: Checked, copies: Iterable[SavedKeys] = (), *, is_first: bool = False
+        self, result: Result[T], copies: Iterable[SavedKeys] = (), *, is_first: bool = False
     ) -> list[Callback]:
         """Take the keys if they are valid, or else a newer copy. Return the callbacks."""
         previous = self.value
-        previous_keys = self._valid
+        previous_keys = self.valid_keys
         items = list(self._items.values())
         keys = SavedKeys(self.prefix, self._read_revision, items, time_s=time.time())
-        self._warn(checked.warnings)
+        self._warn(() if isinstance(result, Unchecked) else result.warnings)
         callbacks: list[Callback] = []
-        if checked.error is None:
-            self._accept(checked, keys)
+        if isinstance(result, Valid):
+            self._accept(result, keys)
             self._save(keys)
             self.error = None
         else:
             self._take_cache()
-            self._take_newest(copies)
-            callbacks += self._reject(checked.error)
+            self.take_newest(copies)
+            callbacks += self._reject(self._error_of(result))
             self._log_source(keys)
-        if self.record is not None:
-            self.report = self._report(keys, checked)
-        if not is_first and self._valid is not previous_keys and self.value != previous:
+        if self.record is not None and not isinstance(result, Unchecked):
+            # If a date has passed or another prefix has changed, no revert of these keys helps.
+            is_revertible = isinstance(result, Valid) or self._is_still_valid()
+            valid_revision = self._valid_revision if is_revertible else 0
+            self.report = report_of(keys, result, self.valid_keys, valid_revision)
+        self.validated = Validated(keys, result, self._accepted)
+        if not is_first and self.valid_keys is not previous_keys and self.value != previous:
             callbacks += (partial(callback, self.value) for callback in self.on_change)
         return callbacks
 
-    def _new_keys(self, items: Iterable[KeyValue]) -> Keys:
-        return Fields(self.prefix, items)
-
-    def _report(self, keys: SavedKeys, checked: Checked) -> ValidationReport:
-        # If a date has passed or another prefix has changed, no revert of these keys helps.
-        is_revertible = not checked.problems or self._is_still_valid()
-        return report_of(keys, checked, self._valid, self._valid_revision if is_revertible else 0)
-
-    def _is_still_valid(self) -> bool:
-        """Return whether the keys of ``value`` are known to pass a validation now."""
-        if self._valid is None:
-            return False
-        try:
-            return self._new_keys(self._valid.items).check(self._kind).error is None
-        except ClientError:
-            return False
-
-    def _keep(self, key: str, item: KeyValue | None) -> None:
-        if item is None:
-            self._items.pop(key, None)
-        elif self._keeps_items():
-            self._items[key] = item
-
-    def _keeps_items(self) -> bool:
-        return self._cache is not None or self.record is not None
-
-    def _take_newest(self, copies: Iterable[SavedKeys]) -> None:
+    def take_newest(self, copies: Iterable[SavedKeys]) -> None:
         """Take the newest valid copy, unless the mirror's own keys are at least as new."""
         for saved in sorted(copies, key=lambda saved: -saved.revision):
-            if self._valid is not None and saved.revision <= self._valid.revision:
+            if (own := self.valid_keys) is not None and saved.revision <= own.revision:
                 return
             is_taken = self._take(saved, "the copy in the cluster")
             if is_taken:
                 self._save(saved)
                 return
+
+    def _validate(self, validator: Validator[T], cached: KeysByPrefix | None = None) -> Result[T]:
+        result = validator.validate(cached=cached)
+        if isinstance(result, Unchecked) and result.cause is not None:
+            raise result.cause
+        return result
+
+    def _validator_of(self, keys: SavedKeys) -> Validator[T]:
+        return self.validator.updated({item.key: item for item in keys.items})
+
+    def _error_of(self, result: Invalid | Unchecked) -> TypeMismatch:
+        if isinstance(result, Invalid):
+            return result.error
+        return TypeMismatch(result.reason, key=self.prefix)
+
+    def _is_still_valid(self) -> bool:
+        """Return whether the keys of ``value`` are known to pass a validation now."""
+        if (keys := self.valid_keys) is None:
+            return False
+        return isinstance(self._validator_of(keys).validate(is_question=True), Valid)
+
+    def _keep(self, key: str, item: KeyValue | None) -> None:
+        if item is None:
+            self._items.pop(key, None)
+        elif self._keeps_items:
+            self._items[key] = item
 
     def _take_cache(self, cached: KeysByPrefix | None = None) -> None:
         """Take the keys of the cache file, if they are valid and have not been validated before."""
@@ -302,20 +315,20 @@ class MirrorState[T]:
 
     def _take(self, saved: SavedKeys, source: str, cached: KeysByPrefix | None = None) -> bool:
         """Take saved keys if they are valid, and return whether they are."""
-        checked = self._new_keys(saved.items).check(self._kind, cached)
-        if checked.error is not None:
-            _log.warning("ignoring %s: %s", source, printable(str(checked.error)))
+        result = self._validate(self._validator_of(saved), cached)
+        if not isinstance(result, Valid):
+            _log.warning("ignoring %s: %s", source, printable(str(self._error_of(result))))
             return False
-        self._accept(checked, saved)
+        self._accept(result, saved)
         self._unlogged_source = source
         return True
 
-    def _accept(self, checked: Checked, keys: SavedKeys) -> None:
-        self.value = checked.value
-        self._other_keys.update(checked.other_keys)
+    def _accept(self, result: Valid[T], keys: SavedKeys) -> None:
+        self.value = result.value
+        self._other_keys.update(result.other_keys)
         self._unchecked_cache = None
         self.revision = keys.revision
-        self._valid = keys
+        self._accepted = Accepted(keys, result)
         self._valid_revision = keys.revision
         self._unlogged_source = ""
 
@@ -332,10 +345,14 @@ class MirrorState[T]:
         return [partial(callback, error) for callback in self.on_error]
 
     def _consequence_of_error(self) -> str:
+        if self.is_deferred:  # The owner may never apply the keys of ``revision``.
+            return (
+                "Keeping the last valid ones" if self.has_accepted else "There are no earlier ones"
+            )
         kept = f"Keeping the value of revision {self.revision}"
         return kept if self.has_accepted else "There is no earlier value"
 
-    def _warn(self, warnings: list[Remark]) -> None:
+    def _warn(self, warnings: Sequence[Remark]) -> None:
         for warning in warnings:
             if warning not in self._warned:
                 _log.warning("below %r, %s", self.prefix, printable(warning.text))
@@ -343,16 +360,49 @@ class MirrorState[T]:
 
     def _log_source(self, keys: SavedKeys) -> None:
         """Log once how far the copy or file that stands in for ``keys`` is behind them."""
-        if self._valid is None or not self._unlogged_source:
+        if (valid := self.valid_keys) is None or not self._unlogged_source:
             return
         _log.warning(
             "the mirror of %r uses %s, %s. Keys that have changed since: %s",
             self.prefix,
             self._unlogged_source,
-            _age_text(self._valid, keys.time_s),
-            _listed(changed_keys(self._valid.items, keys.items)),
+            _age_text(valid, keys.time_s),
+            _listed(changed_keys(valid.items, keys.items)),
         )
         self._unlogged_source = ""
+
+
+def typed_state(
+    prefix: str,
+    kind: Any,
+    heartbeat_s: int | timedelta,
+    cache_file: str | Path | None,
+    reader: Reader,
+    *,
+    application: tuple[str, str] | None = None,
+    default: Any = MISSING,
+) -> MirrorState[Any]:
+    """Return the state for the arguments of ``Client.mirror``. ``reader`` is the client."""
+    fields = Fields(to_text(prefix, "prefix"))
+    prefix = fields.prefix
+    if isinstance(default, type):
+        raise TypeError(f"default must be a value, such as {default.__name__}(), not a class")
+    cache = None if cache_file is None else CacheFile(cache_file, prefix, reader)
+    validator = TypeValidator(fields, kind)
+    if application is None:
+        return MirrorState(prefix, validator, heartbeat_s, cache=cache, default=default)
+    if kind is None:
+        raise InvalidRequest("application requires a type, which validates the settings")
+    record = MirrorRecord(prefix, application, kind)
+    return MirrorState(
+        prefix,
+        RememberingValidator(validator),
+        heartbeat_s,
+        cache=cache,
+        record=record,
+        identity=Identity(prefix, record.verdict_key),
+        default=default,
+    )
 
 
 def _age_text(saved: SavedKeys, now_s: float) -> str:

@@ -13,6 +13,9 @@ For example, A wrote the record last, and stops before the second of two changes
     revision 9   (stopped)  Defer 0.3 s: it is outdated  Defer 0.7 s: it is recorded
                             Read, Write
 
+In a large release, only about ``_POLLERS`` workers of each node defer. The others leave a change to
+them, and to the checks, which are frequent among so many.
+
 A verdict also says which copy was complete when it was written. That copy can be older than a
 worker's last valid keys: the writer may have missed them, or may crash between the parts of a large
 copy. The worker then checks the record within ``RETRY_S``.
@@ -20,9 +23,6 @@ copy. The worker then checks the record within ``RETRY_S``.
 A check reads the whole record, renews its leases, and writes what it lacks, without deferring. Each
 worker also checks when it starts, every ``CHECK_S``, and when it stops with an unrecorded change.
 That repairs a record that was deleted, or replaced by a restore.
-
-A worker whose check does not work reports that it cannot check the newest keys. Any worker's
-verdict on those keys replaces that state.
 """
 
 import math
@@ -53,6 +53,7 @@ VALUE_BYTES = 256 << 10
 _VALUE_BYTES_MIN = 256  # Ends that shrinking, because a verdict must still fit.
 _VERDICT_RENEWAL_S = 120  # With the wait for the next check, still within VERDICT_TTL_S.
 _COPY_RENEWAL_S = 86_400  # A small part of COPY_TTL_S, and each renewal is a request.
+_POLLERS = 8  # None of them defers with a probability of 0.03 %.
 _SLOT_S = 0.2  # Longer than a usual write, so that the next slot finds it done.
 _SLOT_S_MAX = 5.0  # Bounds how long a slow cluster makes the workers defer.
 
@@ -63,13 +64,6 @@ class Stored(NamedTuple):
     mod_revision: int
     verdict: StoredVerdict | None
     copy: Version | None
-
-
-class _Progress(NamedTuple):
-    """The newest keys that a verdict mentions, and whether they could be checked."""
-
-    revision: int
-    is_checked: bool
 
 
 class RecorderState(Struct, frozen=True):
@@ -91,11 +85,15 @@ class RecorderState(Struct, frozen=True):
 
 
 class Inputs(NamedTuple):
-    """The mirror's newest report, the time, and a random number between 0 and 1."""
+    """The mirror's newest report, the time, and a random number between 0 and 1.
+
+    ``workers`` is how many of the record's workers use the same node, as far as that is known.
+    """
 
     report: ValidationReport
     now_s: float
     chance: float
+    workers: int = 1
 
 
 # --- Steps, and their outcomes ---------------------------------------------------------------
@@ -247,7 +245,10 @@ def _start_due_work(state: RecorderState, inputs: Inputs) -> Decision:
     if written is not None and not _is_recorded(written, inputs.report):
         # The last writer neither defers nor reads. Its comparison fails if the record has changed.
         return _update(state, written, inputs)
-    return state, _defer(inputs.report, _SLOT_S, inputs)
+    share = min(_POLLERS / inputs.workers, 1.0)
+    if inputs.chance > share:
+        return _idle(state)
+    return state, _defer(inputs.report, _SLOT_S, inputs._replace(chance=inputs.chance / share))
 
 
 def _idle(state: RecorderState) -> Decision:
@@ -331,20 +332,11 @@ def _after_read(state: RecorderState, found: Found, inputs: Inputs) -> Decision:
 def _has_verdict(stored: StoredVerdict | None, report: ValidationReport) -> bool:
     if not report.gives_verdict:
         return True
-    if stored is None or not covers(version_of(stored), report.version):
-        return False
-    own = _progress(report.verdict)
-    recorded = _progress(stored)
-    return recorded >= own or (recorded.is_checked and own.is_checked)
+    return stored is not None and covers(version_of(stored), report.version)
 
 
 def _is_recorded(stored: Stored, report: ValidationReport) -> bool:
     return _has_verdict(stored.verdict, report) and covers(stored.copy, report.valid_version)
-
-
-def _progress(verdict: StoredVerdict) -> _Progress:
-    checked = _Progress(verdict.revision, is_checked=True)
-    return max(checked, _Progress(verdict.unchecked_revision, is_checked=False))
 
 
 def _contradicts(stored: StoredVerdict | None, report: ValidationReport) -> bool:
@@ -390,9 +382,6 @@ def _write(state: RecorderState, stored: Stored, report: ValidationReport) -> Wr
     verdict = report.verdict
     if stored.verdict is not None and stored.verdict.revision > verdict.revision:
         verdict = stored.verdict  # It is written again only to win the right to write the copy.
-    if stored.verdict is not None:
-        newest = max(_progress(stored.verdict), _progress(report.verdict))
-        verdict = replace(verdict, unchecked_revision=0 if newest.is_checked else newest.revision)
     # The verdict is in the first transaction, and may name only a copy that is complete by then.
     complete = copy if len(parts) == 1 else stored.copy
     if complete is None:

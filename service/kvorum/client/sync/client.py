@@ -111,7 +111,7 @@ class Client:
             default, the client stays with the cluster that it reaches first.
     """
 
-    _executor_class = Executor
+    _executor_class: type[Executor] = Executor
 
     def __init__(
         self,
@@ -1046,9 +1046,9 @@ class Client:
                 and the cluster has no copy for ``application``.
         """
         with import_lock:
-            from kvorum.client.mirrors.mirror_state import MirrorState
+            from kvorum.client.mirrors.mirror_state import typed_state
             from kvorum.client.sync.mirror import Mirror
-        state = MirrorState[Any](
+        state = typed_state(
             prefix,
             type,
             heartbeat_s,

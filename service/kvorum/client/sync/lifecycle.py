@@ -201,12 +201,18 @@ class Runner[W: Worker]:
 
     def restart(self) -> None:
         """Continue a started recipe after a ``stop``. Like a running one, it only logs errors."""
+        if (worker := self.start_unattended()) is not None:
+            self._wait_until_settled(worker, START_WAIT_S)
+
+    def start_unattended(self) -> W | None:
+        """Start without a caller to raise errors to. Return the worker, unless it was running."""
         with worker_lock:
             worker = self._mark_started(running := self.own_worker())
             worker.has_start_returned = True
-        if running is None:
-            self.launch(worker)
-            self._wait_until_settled(worker, START_WAIT_S)
+        if running is not None:
+            return None
+        self.launch(worker)
+        return worker
 
     def enter_block(self) -> None:
         """Start for a ``with`` block that may nest in or overlap with others."""

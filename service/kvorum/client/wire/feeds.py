@@ -130,15 +130,15 @@ class WatchFeed:
         headers = options.headers
         if self.progress is not None:
             headers += (("last-event-id", str(self.progress)),)
-        return _stream("watch", "/watch", query, headers, options.heartbeat_s)
+        return stream_call("watch", "/watch", query, headers, options.heartbeat_s)
 
     def accept(self, event: str, data: str) -> Change | None:
         if event == "change":
-            return self._change(_parsed(data, _Change))
+            return self._change(parsed_event(data, _Change))
         if event in ("opened", "bookmark"):
-            self._advance(_parsed(data, _Opened).revision, is_start=event == "opened")
+            self._advance(parsed_event(data, _Opened).revision, is_start=event == "opened")
         elif event == "cancelled":
-            self._cancelled(_parsed(data, _Cancelled))
+            self._cancelled(parsed_event(data, _Cancelled))
         return None  # Unknown events, from newer nodes, are ignored.
 
     def opened(self, head: Response) -> None:
@@ -186,7 +186,7 @@ class LeaderFeed:
         self._last: Observation | None = None
 
     def call(self) -> Call[Response]:
-        return _stream("election_observe", self._path)
+        return stream_call("election_observe", self._path)
 
     def opened(self, head: Response) -> None:
         """Ignore a new stream's headers, because its first event reports the current leader."""
@@ -196,7 +196,7 @@ class LeaderFeed:
             raise StreamInterrupted(data)
         if event != "leader":
             return None
-        leader = _parsed(data, _Observed).leader
+        leader = parsed_event(data, _Observed).leader
         observation = Observation(replace(leader, position=0, held=True) if leader else None)
         if observation == self._last:
             return None
@@ -204,9 +204,10 @@ class LeaderFeed:
         return observation
 
 
-def _stream(
+def stream_call(
     name: str, path: str, query: Query = (), headers: Query = (), heartbeat_s: int = HEARTBEAT_S
 ) -> Call[Response]:
+    """Build the request for a stream of server-sent events."""
     return Call(
         name,
         "GET",
@@ -234,11 +235,11 @@ def silence_limit_s(heartbeat_s: float) -> float:
     return 2 * heartbeat_s + 3
 
 
-def _parsed[S](data: str, shape: type[S]) -> S:
+def parsed_event[S](data: str, shape: type[S]) -> S:
     try:
         return from_json(data, shape)
     except msgspec.DecodeError as error:
-        raise UnexpectedAnswer(f"cannot parse a watch event: {error}") from error
+        raise UnexpectedAnswer(f"cannot parse an event of a stream: {error}") from error
 
 
 # --- Paged listings --------------------------------------------------------------------------

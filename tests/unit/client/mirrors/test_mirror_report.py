@@ -12,7 +12,7 @@ import pytest
 from kvorum.client.mirrors.mirror_cache import SavedKeys
 from kvorum.client.mirrors.mirror_record import MirrorRecord, Version, covers, type_name
 from kvorum.client.mirrors.mirror_report import VERDICT_BYTES_MAX, bounded
-from kvorum.client.mirrors.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_state import MirrorState, typed_state
 from kvorum.client.model import KeyValue
 from kvorum.schemas.verdicts import RecordName, StoredVerdict, is_record, parse_verdict_key
 
@@ -48,7 +48,7 @@ def items_of(values: dict[str, Any]) -> list[KeyValue]:
 
 
 def state_after(*versions: list[KeyValue], kind: Any = Settings) -> MirrorState[Any]:
-    state = MirrorState("app/", kind, 5, None, None, application=("shop", "v1"))
+    state = typed_state("app/", kind, 5, None, None, application=("shop", "v1"))
     for revision, items in enumerate(versions, start=1):
         state.publish(state.load(items, revision))
     return state

@@ -12,7 +12,7 @@ from pydantic_settings import BaseSettings
 
 from kvorum.client import Unavailable
 from kvorum.client.mirrors.mirror_cache import SourceCluster
-from kvorum.client.mirrors.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_state import MirrorState, typed_state
 from kvorum.client.model import KeyValue
 from kvorum.client.settings import KvorumSettingsSource
 from tests.support.client.settings_types import check, import_warnings, stored, value_of
@@ -72,7 +72,7 @@ def type_that_calls(get_settings: Any) -> Any:
 
 
 def started(cluster: Cluster, kind: Any, cache_file: Path | None = None) -> MirrorState[Any]:
-    state = MirrorState[Any]("app/", kind, 5, cache_file, cluster)
+    state = typed_state("app/", kind, 5, cache_file, cluster)
     state.fall_back()
     return state
 
@@ -156,7 +156,7 @@ def test_no_write_is_blamed_for_an_invalid_second_prefix(
     cluster: Cluster, host: object, rate: str, valid: int
 ) -> None:
     kind = settings_class(cluster, "app/", "shared/")
-    state = MirrorState[Any]("app/", kind, 5, None, cluster, application=("shop", "v1"))
+    state = typed_state("app/", kind, 5, None, cluster, application=("shop", "v1"))
     load(state, "2")
     cluster.values["shared/db_host"] = host
     state.publish(state.load(stored(rate=rate), 3))

@@ -16,7 +16,7 @@ import pytest
 from pydantic import BaseModel, RootModel, field_validator, model_validator
 from pydantic_settings import BaseSettings, SettingsConfigDict
 
-from kvorum.client.mirrors.mirror_state import MirrorState
+from kvorum.client.mirrors.mirror_state import MirrorState, typed_state
 from kvorum.client.model import Change, Event, KeyValue
 from kvorum.client.typed_settings.fields import Fields
 from kvorum.client.typed_settings.matching import Matched
@@ -184,7 +184,7 @@ def test_an_update_gives_what_a_new_mirror_would(kind: Any) -> None:
 
 def calls_of_an_update(kind: Any, pattern: str, count: int, name: str, raw: bytes | None) -> int:
     """Return how many functions a mirror of ``count`` keys calls to apply its first change."""
-    state: MirrorState[Any] = MirrorState("app/", kind, 15, None, Any)  # It has no cache file.
+    state: MirrorState[Any] = typed_state("app/", kind, 15, None, Any)  # It has no cache file.
     items = [stored(pattern.format(number), b'"1"') for number in range(count)]
     state.publish(state.load(items, 1))
     profile = cProfile.Profile()
