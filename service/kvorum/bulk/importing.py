@@ -613,9 +613,9 @@ class FileImport:
         )
         remaining = batches(self._remaining(entries, importer, written), batch)
         with (
-            self._checked(client, remaining, state.done, written) as remaining,
             self._continuing(),
             self._reporter.progress("importing", total) as on_progress,
+            self._checked(client, remaining, state.done, written) as remaining,
         ):
             importer.run(self._marked(state, remaining), on_progress)
         self._journal.mark_complete()

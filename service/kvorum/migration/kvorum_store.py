@@ -6,6 +6,8 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Final
 
+from kvorum.bulk.formats.entries import Entry as FileEntry
+from kvorum.bulk.key_changes import KeyChange
 from kvorum.client import AsyncClient, errors
 from kvorum.client.aio.changesets import Changeset
 from kvorum.client.model import JSON_TYPE, Event, KeyValue
@@ -113,8 +115,9 @@ class KvorumStore:
             raise WriteRejected("the key is not UTF-8") from error
         unchanged = key(mark.key.decode()).mod_revision == mark.revision
         with _translated():
+            # An application must not stop a migration halfway, or make it leave out a key.
             result = await self._client.txn(
-                when=unchanged, then=operations, changeset=self._changeset
+                when=unchanged, then=operations, changeset=self._changeset, skip_check=True
             )
         return result.revision if result.succeeded else None
 
@@ -218,9 +221,20 @@ def _shown_bytes(name: bytes) -> bytes:
     return _SHOWN_BYTE.sub(byte, name, count=1) if is_text(key) else key
 
 
+def change_of(entry: Entry) -> KeyChange:
+    """Return the change that an entry makes. Its key must be UTF-8."""
+    name = entry.key.decode()
+    if entry.value is None:
+        return KeyChange(name, None, None)
+    return KeyChange(name, None, FileEntry(0, name, entry.value, _content_type(entry.value)))
+
+
+def _content_type(value: bytes) -> str:
+    return content_type_of(value) or JSON_TYPE
+
+
 def _operation(entry: Entry) -> Write:
     name = entry.key.decode()
     if entry.value is None:
         return delete(name)
-    content_type = content_type_of(entry.value) or JSON_TYPE
-    return put(name, entry.value, content_type=content_type, lease=entry.lease)
+    return put(name, entry.value, content_type=_content_type(entry.value), lease=entry.lease)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Final
 
+from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.journal import HISTORY_CHECK_S, Journal
 from kvorum.client import AsyncClient
@@ -16,8 +17,8 @@ from kvorum.client.aio.changesets import Changeset
 from kvorum.client.errors import ClientError
 from kvorum.migration.etcd_store import EtcdStore, FailoverClient, Store, StoreFailed, Unreachable
 from kvorum.migration.handover import EtcdAuth, Handover, revision_advice, users_left_in
-from kvorum.migration.kvorum_store import KvorumStore
-from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Difference, Migrator
+from kvorum.migration.kvorum_store import KvorumStore, change_of
+from kvorum.migration.migrator import MARKER_PREFIX, Callbacks, Difference, Migrator, is_text
 from kvorum.util.reporting import Reporter
 from kvorum.util.text import counted
 
@@ -59,8 +60,8 @@ class Migration:
         """What a dry run has found."""
         self.changed_keys: Container[str] = ()
         """The keys in the target's history. A dry run lists a missing one in ``to_recreate``."""
-        self.check_copy: Callable[[], Awaitable[None]] | None = None
-        """Called before an import starts to follow etcd. It raises to end the import."""
+        self.on_change: Callable[[KeyChange], None] = lambda _change: None
+        """Called with each write that a dry run finds, except for registrations."""
         self._options = options
         self._reporter = reporter
         self._journal = journal
@@ -135,6 +136,8 @@ class Migration:
     def _add_to_preview(self, difference: Difference) -> None:
         entry, replaced = difference
         key = key_text(entry.key)
+        if is_text(entry.key) and not entry.lease:
+            self.on_change(change_of(entry))
         if replaced is not None:
             self.revert_limits.add(replaced.key, replaced.lease)
         if entry.value is None:
@@ -149,8 +152,6 @@ class Migration:
 
     async def _after_import(self, etcd: EtcdAuth) -> None:
         self._left_in_etcd = await users_left_in(etcd)
-        if self.check_copy is not None and not self._options.once:
-            await self.check_copy()
 
     async def _hand_over(self, handover: Handover, source: Store, target: Store) -> None:
         await handover.run()

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import ExitStack, contextmanager
-from functools import cache, partial
+from functools import cache
 
 from kvorum.bulk.deploys.conflicts import MergeConflict
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
@@ -24,7 +24,12 @@ from kvorum.cli.changes.previews import (
 )
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.verdicts import check_deployed, check_verdicts
+from kvorum.cli.mirrors.writes import (
+    ask_applications,
+    await_rollout,
+    report_dry_run,
+    report_standing,
+)
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block, json_block_with_list, printable
 from kvorum.cli.parsers.changes import (
@@ -125,7 +130,7 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
     run.reads_stream = source.is_transient
     values = arguments.values if as_json else shows_values(arguments, console.stderr)
     with run.running(is_enabled=not options.dry_run), ExitStack() as stack:
-        connect = cache(lambda: stack.enter_context(_connect(arguments)))
+        connect = cache(lambda: stack.enter_context(_connect(arguments, console)))
         try:
             result = FileImport(
                 source, options, connect, reporter, run.journal, warn=reporter.warning
@@ -146,7 +151,11 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             if hint := source.format_hint(all_invalid=result.failed > 0 and not result.imported):
                 reporter.warn(hint)
             _print_result(file, result, arguments, console)
-        _check_verdicts(result, source.folder, arguments, run)
+        _print_undo(result, arguments, run)
+        if options.dry_run:
+            report_dry_run(result.check, arguments, console)
+        else:
+            _await_mirrors(connect(), result, source.folder, arguments, run)
     if result.shortage:
         console.flush()
         raise Full(result.shortage)
@@ -171,33 +180,30 @@ def _print_undo(result: ImportResult, arguments: ImportArguments, run: MultiWrit
             console.warn(line)
 
 
-def _check_verdicts(
-    result: ImportResult, folder: str, arguments: ImportArguments, run: MultiWrite
+def _await_mirrors(
+    client: ToolClient,
+    result: ImportResult,
+    folder: str,
+    arguments: ImportArguments,
+    run: MultiWrite,
 ) -> None:
-    """Act on the verdicts, and print the undo unless the import is taken back."""
-    print_undo = partial(_print_undo, result, arguments, run)
-    sent = result.written
-    if sent is not None and sent.keys:
-        with _connect(arguments) as client:
-            check_verdicts(
-                client,
-                arguments,
-                run.console,
-                keys=sent.keys,
-                prefix=sent.rest_prefix,
-                run=run,
-                print_result=print_undo,
-            )
-        return
-    print_undo()
-    if result.replaced and not arguments.dry_run:
-        with _connect(arguments) as client:
-            revision = result.replaced.revision
-            check_deployed(client, arguments, run.console, prefix=folder, revision=revision)
+    """Wait until the import is in force. A deploy does that even if it has written nothing."""
+    if (sent := result.written) and sent.keys:
+        revision = run.journal.last_revision
+        await_rollout(
+            client,
+            arguments,
+            run.console,
+            keys=sent.keys,
+            prefix=sent.rest_prefix,
+            revision=revision,
+        )
+    elif result.replaced:
+        report_standing(client, arguments, run.console, prefix=folder)
 
 
 @contextmanager
-def _connect(arguments: ImportArguments) -> Iterator[ToolClient]:
+def _connect(arguments: ImportArguments, console: Console) -> Iterator[ToolClient]:
     is_optional = is_cluster_optional(arguments)
     connection = arguments.connection
     if connection.why_unusable:
@@ -212,6 +218,7 @@ def _connect(arguments: ImportArguments) -> Iterator[ToolClient]:
         ToolClient(one_round=is_optional, **options_of(connection)) as client,
         graceful_termination(),
     ):
+        ask_applications(client, arguments, console)
         yield client
 
 
@@ -241,6 +248,8 @@ def _json_lines(
         fields["leased"] = result.leased
     if result.revert_limits:
         fields |= result.revert_limits.fields()
+    if arguments.dry_run:
+        fields["check"] = result.check
     if result.why_not_compared:
         fields["notCompared"] = result.why_not_compared
     if result.changes is None:

@@ -2,8 +2,7 @@
 
 import asyncio
 import ssl
-from collections.abc import Mapping
-from contextlib import suppress
+from collections.abc import Container, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -14,10 +13,13 @@ from kvorum.bulk.history.past_states import OtherAuthors
 from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.selection import Scope
 from kvorum.bulk.writing.journal import Journal
+from kvorum.bulk.writing.whole_check import WholeCheck
 from kvorum.cli.changes.previews import change_fields, change_lines, confirm, leased_lines
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.keys.verdicts import check_verdicts, is_rejected
+from kvorum.cli.mirrors.rollout import RolloutWait
+from kvorum.cli.mirrors.writes import ask_applications, report_dry_run
+from kvorum.cli.mirrors.written_keys import WrittenKeys
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import Result, counted, json_block
 from kvorum.cli.parsers.changes import (
@@ -43,10 +45,6 @@ from kvorum.util.reporting import InvalidOption, ToolError
 FAILURES_LISTED: Final = 1000
 
 
-class _CopyRejected(Exception):
-    """An application rejects the copied settings, so the import stops before it follows etcd."""
-
-
 class _MigrationRun(MultiWrite):
     def __init__(self, arguments: MigrationArguments, console: Console) -> None:
         super().__init__(arguments, console)
@@ -69,12 +67,28 @@ def run_from_etcd(etcd: EtcdAddresses, arguments: ImportArguments, console: Cons
     console = console.outliving_reader()
     options = _options_of(etcd, arguments, arguments.only or "", is_import=True)
     connection = options_of(arguments.connection)
-    asks = arguments.replace and console.stdin.isatty() and not arguments.yes
-    if arguments.dry_run or asks:
-        _preview(options, connection, arguments, console)
-    if arguments.dry_run:
-        return Exit.DONE
-    return _run(options, connection, arguments, console)
+    warn = ConsoleReporter(console, as_json=arguments.output == "json").warning
+    with ToolClient(**connection) as client:
+        ask_applications(client, arguments, console)
+        check = WholeCheck(client, warn, prefix=options.prefix)
+        preview = partial(
+            _preview, options, connection, arguments, console, client=client, check=check
+        )
+        if arguments.dry_run:
+            preview()
+            return Exit.DONE
+        if arguments.replace and console.stdin.isatty() and not arguments.yes:
+            preview()
+        elif check.needs_changes:
+            _compare(check, {}, options, connection, console)
+        if check.ask() is None and check.needs_changes:
+            warn("this copy is not checked, because the running applications cannot be asked")
+        run = _MigrationRun(arguments, console)
+        code = _migrate(run, options, connection)
+        if run.journal.changes:
+            written = WrittenKeys((), options.prefix, run.journal.last_revision)
+            RolloutWait(client, arguments, console, written).run()
+        return code
 
 
 def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Console) -> int:
@@ -84,7 +98,8 @@ def run_to_etcd(etcd: EtcdAddresses, arguments: ExportArguments, console: Consol
             "--to-etcd accepts --prefix PREFIX, --once and --replace, but no file options"
         )
     options = _options_of(etcd, arguments, arguments.prefix, is_import=False)
-    return _run(options, options_of(arguments.connection), arguments, console.outliving_reader())
+    run = _MigrationRun(arguments, console.outliving_reader())
+    return _migrate(run, options, options_of(arguments.connection))
 
 
 def _options_of(
@@ -105,17 +120,33 @@ def _options_of(
     )
 
 
+def _compare(
+    check: WholeCheck,
+    changed_keys: Container[str],
+    options: MigrationOptions,
+    connection: ClientOptions,
+    console: Console,
+) -> Migration:
+    """Find the writes of an import's first copy, and add them to ``check``."""
+    found = Migration(replace(options, dry_run=True), ConsoleReporter(console), Journal())
+    found.changed_keys = changed_keys
+    found.on_change = check.add
+    asyncio.run(_until_signal(found, connection))
+    return found
+
+
 def _preview(
     options: MigrationOptions,
     connection: ClientOptions,
     arguments: ImportArguments,
     console: Console,
+    *,
+    client: ToolClient,
+    check: WholeCheck,
 ) -> None:
     """List the stored keys that an import would replace. Outside a dry run, ask to continue."""
-    authors = _other_authors(options.prefix, connection)
-    found = Migration(replace(options, dry_run=True), ConsoleReporter(console), Journal())
-    found.changed_keys = authors
-    asyncio.run(_until_signal(found, connection))
+    authors = _other_authors(client, options.prefix)
+    found = _compare(check, authors, options, connection, console)
     listed = _replaced(found, authors)
     deletes = found.to_delete
     effect = f"write {counted(found.to_write, 'key')}, and delete {len(deletes)} that etcd lacks"
@@ -131,24 +162,26 @@ def _preview(
         console.warn("\n".join([*lines, f"This will {effect}."]))
         confirm("Replace the keys?", console)
         return
+    report = check.ask_for_dry_run()
     changes = [change_fields(change, values=False) for change in listed]
     fields = {
         "imported": found.to_write,
         "deleted": len(deletes),
         "dryRun": True,
         "changes": changes,
+        "check": report,
         **({"leased": leased} if leased else {}),
         **found.revert_limits.fields(),
     }
     Result(fields, "\n".join([*lines, f"would {effect}"])).print(arguments.output, console)
+    report_dry_run(report, arguments, console)
 
 
-def _other_authors(prefix: str, connection: ClientOptions) -> dict[str, str]:
+def _other_authors(client: ToolClient, prefix: str) -> dict[str, str]:
     """Return the author of each key whose last change is another user's."""
-    with ToolClient(**connection) as client:
-        authors = OtherAuthors(client)
-        last = last_changes(client, Scope(prefix, is_prefix=True))
-        return {key: author for key, past in last.items() if (author := authors.of_change(past))}
+    authors = OtherAuthors(client)
+    last = last_changes(client, Scope(prefix, is_prefix=True))
+    return {key: author for key, past in last.items() if (author := authors.of_change(past))}
 
 
 def _replaced(found: Migration, authors: Mapping[str, str]) -> list[KeyChange]:
@@ -162,50 +195,17 @@ def _replaced(found: Migration, authors: Mapping[str, str]) -> list[KeyChange]:
     return [change._replace(author=authors.get(change.key, "")) for change in changes]
 
 
-def _run(
-    options: MigrationOptions,
-    connection: ClientOptions,
-    arguments: MigrationArguments,
-    console: Console,
-) -> int:
-    reporter = ConsoleReporter(console, as_json=arguments.output == "json")
-    run = _MigrationRun(arguments, console)
+def _migrate(run: _MigrationRun, options: MigrationOptions, connection: ClientOptions) -> int:
+    """Run a migration, and return its exit code. It returns only with --once."""
+    reporter = ConsoleReporter(run.console, as_json=run.as_json)
     migration = Migration(options, reporter, run.journal)
-    print_result = partial(_print_result, migration, reporter, run)
-    if options.is_import and not arguments.keep_rejected:
-        migration.check_copy = partial(asyncio.to_thread, _check_copy, options, connection, run)
     with run.running():
         try:
-            with suppress(_CopyRejected):
-                asyncio.run(_until_signal(migration, connection))
-        except BaseException:
-            print_result()
-            raise
-        run.journal.mark_complete()
-        if options.is_import and run.journal.changes:
-            reporter.finish()
-            with ToolClient(**connection) as client:
-                check_verdicts(
-                    client,
-                    arguments,
-                    console,
-                    prefix=options.prefix,
-                    run=run,
-                    print_result=print_result,
-                )
-        else:
-            print_result()
-    if not options.once:  # It has stopped for a rejection that has ended since.
-        text = "an application has rejected the copied settings, so later changes are not copied"
-        raise CommandFailed(Exit.REJECTED, text, hint="Run the command again.")
+            asyncio.run(_until_signal(migration, connection))
+            run.journal.mark_complete()
+        finally:
+            _print_result(migration, reporter, run)
     return Exit.FAILED if migration.migrator and migration.migrator.failures else Exit.DONE
-
-
-def _check_copy(options: MigrationOptions, connection: ClientOptions, run: MultiWrite) -> None:
-    """Raise ``_CopyRejected`` if an application rejects the first copy."""
-    with ToolClient(**connection) as client:
-        if run.journal.changes and is_rejected(client, run, options.prefix):
-            raise _CopyRejected
 
 
 async def _until_signal(migration: Migration, connection: ClientOptions) -> None:
@@ -239,8 +239,6 @@ def _print_result(migration: Migration, reporter: ConsoleReporter, run: MultiWri
     reporter.finish()
     if reporter.as_json:
         reporter.console.say(json_block(_result_fields(migration, migrator, run)))
-        return
-    if run.is_taken_back:
         return
     reporter.console.say_lines(leased_lines(migration.leased_keys()))
     handover = migration.handover
