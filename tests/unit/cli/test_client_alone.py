@@ -84,6 +84,7 @@ ITS_COMMANDS = (
     "help",
     "version",
     "status",
+    "mirrors",
     "top",
     "selftest",
     "member list",
