@@ -13,6 +13,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
 PINNED = re.compile(r"^[\w.-]+==", re.MULTILINE)
+OVERRIDES = "tools/lock-overrides.txt"
 COMPILE = ("-m", "uv", "pip", "compile")
 COMMON_OPTIONS = (
     "--quiet",
@@ -29,7 +30,7 @@ COMMON_OPTIONS = (
 LOCKS = {
     "requirements.lock": (
         "What development needs",
-        ("pyproject.toml", "--upgrade", "--all-extras", "--group=dev"),
+        ("pyproject.toml", "--upgrade", "--all-extras", "--group=dev", f"--overrides={OVERRIDES}"),
     ),
     "requirements-runtime.lock": (
         "What a node needs",
