@@ -268,7 +268,11 @@ has an invalid line or no keys, nothing is changed. If its keys have the prefix 
 
 --merge is a --replace that writes only what the file has changed since the last deploy to the
 prefix, and the keys that have expired. Keys that were changed only in the store are kept (!). If
-both have changed a key, nothing is written, and the exit code is 4.
+both have changed a key, nothing is written, and the exit code is 4. A key whose deploy was reverted
+is no conflict: it stays until the file changes it again.
+
+The running applications check an import as a whole before its first write, up to 50,000 keys and
+8 MiB. A --dry-run asks them too, if you may write the keys.
 
 --replace and --dry-run list the keys that are added (+), changed (~) and deleted (-). Without a
 cluster or credentials, a plain --dry-run and one with --type or --schema only check the file.
