@@ -6,6 +6,7 @@ from tempfile import TemporaryDirectory
 from kvorum.bulk.deploys import three_way
 from kvorum.bulk.deploys.merging import Deploy
 from kvorum.bulk.planning.reconciling import Reconciler
+from kvorum.bulk.writing.whole_check import WholeCheck
 from kvorum.client import Client
 from tests.faults.mutants.mutant import Edit, Mutant
 from tests.integration.cli.deploys import sequences
@@ -58,6 +59,16 @@ DEPLOYS = (
         "old-overlap-conflicts",
         "a merge conflicts on a name that already was a key and a folder",
         Edit(Deploy, "_check_overlaps", "plan.mod_revisions.keys() - locks", "()"),
+    ),
+    _mutant(
+        "deploy-skips-check",
+        "a deploy writes without having asked the applications",
+        Edit(
+            WholeCheck,
+            "ask",
+            "self._client.check(self._operations.values())",
+            "CheckReport(CheckState.ACCEPTED)",
+        ),
     ),
     _mutant(
         "expiry-counts-as-delete",

@@ -1,7 +1,8 @@
 """What a run of ``workload`` must satisfy, judged only by its history and its commands' output.
 
-1. No acknowledged change is undone by another client's take-back, merge or revert.
-2. Each exit code is true.
+1. No acknowledged change is undone by another client's merge or revert.
+2. No typo is stored while the settings are valid, unless its command skips the check.
+3. Each exit code is true.
 """
 
 from collections.abc import Iterator
@@ -9,8 +10,14 @@ from dataclasses import dataclass
 
 from kvorum.cli.stdio import Exit
 from kvorum.client.model import KeyValue, PastChange
-from kvorum.schemas.verdicts import taken_back_by
-from tests.integration.cli.deploys.workload import CHOICES, PREFIX, Command, Values, is_valid
+from tests.integration.cli.deploys.workload import (
+    BAD_RATE,
+    CHOICES,
+    PREFIX,
+    Command,
+    Values,
+    is_valid,
+)
 
 
 def _value(item: KeyValue | None) -> object:
@@ -30,6 +37,9 @@ class Run:
         faults = [fault for change in self.history for fault in self._faults_of_change(change)]
         for command in self.commands:
             faults += [f"{fault}: {command}" for fault in self._faults_of_exit_code(command)]
+        faults += [
+            f"a typo was stored: {each}" for each in self.commands if self._has_stored_a_typo(each)
+        ]
         assert not faults, "\n".join([*faults, "", *self._story()])
 
     def _story(self) -> Iterator[str]:
@@ -43,23 +53,11 @@ class Run:
     def writes_of(self, command: Command) -> list[PastChange]:
         return [change for change in self.history if change.message == command.message]
 
-    def take_back_of(self, changeset: int) -> list[PastChange]:
-        return [change for change in self.history if taken_back_by(change.message) == changeset]
-
     def _command_of(self, change: PastChange) -> Command | None:
         return next((each for each in self.commands if each.message == change.message), None)
 
     def _writes_to(self, name: str, revision: int) -> list[PastChange]:
         return [each for each in self.history if _name(each) == name and each.revision <= revision]
-
-    def _lasting_writes_to(self, name: str, revision: int) -> list[PastChange]:
-        """Return a key's writes up to a revision, without any that is taken back at any time."""
-        return [
-            write
-            for write in self._writes_to(name, revision)
-            if not taken_back_by(write.message)
-            and name not in map(_name, self.take_back_of(write.changeset))
-        ]
 
     def _is_valid_at(self, revision: int) -> bool:
         past = (change for change in self.history if change.revision <= revision)
@@ -71,14 +69,7 @@ class Run:
     def _faults_of_change(self, change: PastChange) -> Iterator[str]:
         command = self._command_of(change)
         where = f"{change.key} at revision {change.revision}"
-        if number := taken_back_by(change.message):
-            earlier = self._writes_to(_name(change), change.revision - 1)
-            last = [write for write in earlier if write.author != "expiry"][-1]
-            if last.changeset != number:
-                yield f"a take-back has undone revision {last.revision}: {where}"
-            elif _value(change.new) != _value(last.old) and not (last.old and last.old.lease):
-                yield f"a take-back has not restored the earlier value: {where}"
-        elif command and command.kind == "revert":
+        if command and command.kind == "revert":
             [own] = [
                 write
                 for write in self._writes_to(_name(change), change.revision)
@@ -91,18 +82,30 @@ class Run:
             yield f"a merge has undone a change by hand: {where}"
 
     def _may_merge(self, merge: Command, change: PastChange) -> bool:
-        """Return whether the key had expired, or was as the last deploy's file has it."""
+        """Return whether the key had expired, was as in the last file, or was back as before."""
         name = _name(change)
         if change.old is None and self._has_expired(name, change.revision - 1):
             return True
         files = [deploy.file for deploy in self._last_deploys(merge, change.revision)]
         is_as_deployed = any(file.get(name) == _value(change.old) for file in files or [{}])
-        return is_as_deployed and not (change.old and change.old.lease)
+        is_back = self._is_back(change) and any(
+            file.get(name) != _value(change.new) for file in files
+        )
+        return (is_as_deployed or is_back) and not (change.old and change.old.lease)
+
+    def _is_back(self, change: PastChange) -> bool:
+        """Return whether a change replaces the value from before the key's last deploy."""
+        deployed = [
+            write
+            for write in self._writes_to(_name(change), change.revision - 1)
+            if (command := self._command_of(write)) and command.is_deploy
+        ]
+        return bool(deployed) and _value(deployed[-1].old) == _value(change.old)
 
     def _has_expired(self, name: str, revision: int) -> bool:
         """Return whether a missing key was last written with a TTL, and not deleted by a client."""
-        writes = self._lasting_writes_to(name, revision)
-        return bool(writes) and (writes[-1].author == "expiry" or writes[-1].new is not None)
+        writes = self._writes_to(name, revision)
+        return bool(writes) and writes[-1].author == "expiry"
 
     def _last_deploys(self, merge: Command, revision: int) -> Iterator[Command]:
         """Yield the deploys whose file can be the base. Of concurrent ones, any can be."""
@@ -123,12 +126,12 @@ class Run:
 
     def _faults_of_exit_code(self, command: Command) -> Iterator[str]:
         code, writes = command.ran.code, self.writes_of(command)
-        take_back = self.take_back_of(writes[0].changeset) if writes else []
         since = range(writes[-1].revision if writes else command.began, command.ended + 1)
-        if code == Exit.FAILED and writes:
-            yield from self._faults_of_take_back(command, writes)
-        elif take_back:
-            yield "a change was taken back without exit code 1"
+        if code == Exit.FAILED:
+            if writes:
+                yield "a refused change was stored"
+            if not command.may_have_typo:
+                yield "a valid change was refused"
         elif code in (Exit.NOT_FOUND, Exit.CONFLICT):
             if writes and command.kind != "revert":  # That exits with 4 if it is incomplete.
                 yield "a command that has failed has written"
@@ -142,41 +145,29 @@ class Run:
         if command.is_deploy and code in (Exit.DONE, Exit.REJECTED):
             yield from self._faults_of_deploy(command)
 
+    def _has_stored_a_typo(self, command: Command) -> bool:
+        """Return whether a checked command has made settings invalid that were valid all along."""
+        return not command.is_forced and any(
+            _value(write.new) == BAD_RATE
+            and all(map(self._is_valid_at, range(command.began, write.revision)))
+            for write in self.writes_of(command)
+        )
+
     def _faults_of_success(
         self, command: Command, writes: list[PastChange], since: range
     ) -> Iterator[str]:
         if command.kind == "edit" and not writes:
             yield "an acknowledged write is missing"
-        is_judged = (writes or command.is_deploy) and "no verdict" not in command.ran.err
+        is_judged = (writes or command.is_deploy) and not command.is_forced
         if is_judged and not any(map(self._is_valid_at, since)):
             yield "rejected settings were reported as accepted"
 
-    def _faults_of_take_back(self, command: Command, writes: list[PastChange]) -> Iterator[str]:
-        """Check that nothing remains of a change.
-
-        If no take-back has written, other clients must have restored each of its keys first.
-        """
-        revision = writes[-1].revision
-        if self._is_valid_at(revision):
-            yield "a valid change was taken back"
-        for write in writes:
-            is_last = self._writes_to(_name(write), command.ended)[-1] is write
-            if is_last and _value(write.new) != _value(write.old):
-                yield f"{write.key} was not taken back"
-            elif not (self.take_back_of(write.changeset) or self._was_restored(write, command)):
-                yield f"{write.key} was reported as taken back, but never had its earlier value"
-
-    def _was_restored(self, write: PastChange, command: Command) -> bool:
-        writes = self._writes_to(_name(write), command.ended)
-        since = (each for each in writes if each.revision >= write.revision)
-        return any(_value(each.new) == _value(write.old) for each in since)
-
     def _faults_of_deploy(self, deploy: Command) -> Iterator[str]:
-        """Check that the file is in force, whichever earlier changes are taken back afterwards."""
+        """Check that each key has the file's value, unless the deploy has reported it as kept."""
         result = deploy.ran.json
         kept = {each["key"].removeprefix(PREFIX) for each in result.get("kept", ())}
         for name in CHOICES:
-            writes = self._lasting_writes_to(name, result["revision"])
+            writes = self._writes_to(name, result["revision"])
             older = [write for write in writes if write.revision <= deploy.began]
             # A merge may have read the key at any moment of its run.
             seen = older[-1:] + writes[len(older) :] if deploy.kind == "merge" else writes[-1:]
@@ -196,7 +187,7 @@ class Run:
     def _was_edited(self, name: str, merge: Command, revision: int) -> bool:
         """Return whether a key had an editor's or a revert's change while a merge ran."""
         writes = self._writes_to(name, revision)
-        lasting = self._lasting_writes_to(name, merge.began)
+        lasting = self._writes_to(name, merge.began)
         unfinished = [
             write
             for write in writes

@@ -60,6 +60,14 @@ class Command:
     def is_deploy(self) -> bool:
         return self.kind in ("merge", "replace")
 
+    @property
+    def is_forced(self) -> bool:
+        return "--keep-rejected" in self.words
+
+    @property
+    def may_have_typo(self) -> bool:
+        return self.kind == "revert" or str(BAD_RATE) in " ".join([*self.words, self.stdin])
+
     def __str__(self) -> str:
         ran = self.ran
         return (
@@ -104,12 +112,12 @@ class _Team:
         self._run(self._deploy("merge", self._file), 0)
 
     def play_round(self) -> None:
-        """Race some commands with one that is likely to be taken back, and then repair."""
+        """Race some commands with one that is likely to be refused, and then repair."""
         chance = self._chance
         first = chance.choice([self._merge, self._merge, self._replace, self._transaction])
         others = [self._merge, self._merge, self._replace, self._put, self._put, self._transaction]
-        others += [self._delete, self._override, self._revert]
-        racing = [first(is_bad=chance.random() < 0.8)]
+        others += [self._delete, self._override, self._revert, self._forced_typo]
+        racing = [first(is_bad=chance.random() < 0.5)]
         chosen = chance.choices(others, k=chance.choice([1, 1, 2, 3]))
         racing += [choose(is_bad=chance.random() < 0.1) for choose in chosen]
         delays_s = [0, *(chance.uniform(0, chance.choice([0.1, 0.8, 0.8])) for _ in chosen)]
@@ -163,6 +171,9 @@ class _Team:
         name, value = ("rate", BAD_RATE) if is_bad else self._setting()
         return Command("edit", ["put", PREFIX + name, json.dumps(value)])
 
+    def _forced_typo(self, *, is_bad: bool) -> Command:
+        return Command("edit", [*self._put(is_bad=True).words, "--keep-rejected"])
+
     def _override(self, *, is_bad: bool) -> Command:
         return Command("edit", [*self._put(is_bad=is_bad).words, "--ttl", "1"])
 
@@ -188,8 +199,8 @@ def _play(node: Node, clock: VirtualClock, seed: int) -> tuple[list[Command], li
         return delays.uniform(0, delays.choice([0.01] * 10 + [0.5] * 9 + [4]))
 
     def latency_s(path: str) -> float:
-        """Delay reverts and take-backs the most, so that other writes overtake them."""
-        is_slow = delays.random() < (0.8 if path.startswith("/changesets/") else 0.1)
+        """Delay reverts and checks the most, so that other writes overtake them."""
+        is_slow = delays.random() < (0.8 if path.startswith(("/changesets/", "/checks")) else 0.1)
         return delays.uniform(0, 0.5 if is_slow else 0.005)
 
     with Client(node.url, timeout_s=60) as client, ExitStack() as applications:
