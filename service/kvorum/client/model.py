@@ -278,7 +278,7 @@ class PrefixQuota(Struct, frozen=True, rename="camel"):
         keys: The number of its keys.
         is_counting: Whether the sizes still lack some keys, just after the quota was set.
         lock_bytes: The size of the locks and elections whose names start with the prefix, which the
-            quota limits separately. None until all nodes are upgraded to 0.17.
+            quota limits separately. None below format level 13.
         warning: Says that one of the sizes is at or near the quota, or is empty.
     """
 

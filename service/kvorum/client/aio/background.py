@@ -156,7 +156,10 @@ class Background:
         self._task: asyncio.Task[None] | None = None
 
     def start(self, work: Work[None], name: str, caller: WaitingCaller | None = None) -> None:
-        """Start the task outside the current trace, except while ``caller`` waits for it."""
+        """Run ``work`` in a new task.
+
+        Its requests belong to the current trace only for as long as ``caller`` waits for them.
+        """
 
         async def run() -> None:
             leave_trace(caller)

@@ -219,7 +219,11 @@ class _Held:
             raise
 
     async def _acquire_for(self, caller: Caller, made: list[_Acquisition]) -> Self:
-        """Acquire, and add each acquisition to ``made``, since a result can be lost on its way."""
+        """Acquire for ``caller``, and return the object that stands for the acquisition.
+
+        Each acquisition is also appended to ``made``. If a cancellation or a signal interrupts the
+        return, :meth:`acquire` finds it there, and releases it.
+        """
         started_s = lease_clock()
         while True:
             await self._acquire(caller, started_s, made)

@@ -115,7 +115,10 @@ class EntryChecks:
         self._reading: Background | None = None
 
     def check_once(self, older_than_s: float) -> None:
-        """Check the entries of this age in the background, unless the last check still runs."""
+        """Start a background read of the entries that have been held for at least ``older_than_s``.
+
+        Do nothing while the previous read is still running.
+        """
         limit_s = lease_clock() - older_than_s
         due = [entry for entry in tuple(self._entries.values()) if entry.since_s <= limit_s]
         if due and (self._reading is None or self._reading.stopped.is_set()):

@@ -18,7 +18,7 @@ from kvorum.client.aio.background import (
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.instance import MirrorInstance
 from kvorum.client.aio.lifecycle import START_WAIT_S, Recipe, Worker
-from kvorum.client.aio.recorder import FLUSH_S, Recorder
+from kvorum.client.aio.recorder import Recorder
 from kvorum.client.aio.runtime import is_suspended, run_in, wait_for, wait_in_property
 from kvorum.client.aio.streams import RangeItems, Watch
 from kvorum.client.coordination.clock import lease_clock
@@ -40,6 +40,9 @@ from kvorum.client.request import to_seconds
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
 from kvorum.schemas.verdicts import is_record
+
+INSTANCE_WAIT_S = 1.0
+"""How long a start waits until a node lists the instance, so that the next write is checked."""
 
 _TURN_S = 1e-6
 """A pause that only lets other work run."""
@@ -258,7 +261,6 @@ class MirrorWorker(Worker):
             self._is_read_wanted = False
             served = tuple(self._waiting)
         callbacks = await self._load()
-        listed_by_s = lease_clock() + FLUSH_S
         if self.failure is None and not self.is_stopped:
             if self._instance is not None:
                 self._instance.connect(lambda: self.pulse.is_alive)
@@ -278,8 +280,7 @@ class MirrorWorker(Worker):
             retries.succeeded()
             is_starting = (self.is_awaited or self.is_in_block) and not self.settled.is_set()
             if self._instance is not None and is_starting and self.failure is None:
-                # The next write of the caller of start() should be checked.
-                await wait_for(self._instance.was_tried, listed_by_s - lease_clock())
+                await wait_for(self._instance.was_tried, INSTANCE_WAIT_S)
             await self._announce(callbacks, served)
             # A later call needs another read, which work() starts as soon as this returns.
             if not self._is_read_wanted:

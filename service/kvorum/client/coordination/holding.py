@@ -1,19 +1,24 @@
 """Who holds a lock, a leadership or a semaphore's permit. No I/O.
 
-Each ``acquire()`` queues in the cluster, and gets an acquisition with its own token, fence and
-``lost`` event. It returns an object that stands for that acquisition alone, in any task or thread.
-On the shared object, a task or thread that has called ``acquire()`` means its own acquisition, even
-after that has ended, and an ``on_lost`` callback means the lost one. Any other caller means the
-latest acquisition if only one task or thread has ever acquired, or if all are released, and
-otherwise gets a ``RuntimeError``.
+Several tasks or threads, the *callers*, can share one lock object. Each ``acquire()`` queues in the
+cluster and gets an acquisition with its own token, fence and ``lost`` event. It returns an object
+that always refers to that acquisition. This module decides which acquisition a call on the *shared*
+object refers to:
 
-A second caller may acquire on behalf of the first one, as a background task does that campaigns
-again. That is possible if it has released the first one's acquisition, or if that was already lost
-and not in a ``with`` block. The first caller could then mean either, and gets a ``RuntimeError``.
+- For a caller that has called ``acquire()``, it is that caller's own, even after it has ended.
+- In an ``on_lost`` callback, it is the lost one.
+- For any other caller, it is the latest one, provided that only one caller has ever acquired, or
+  that all acquisitions are released.
 
-A token or fence must never reach a former holder, so from the object's second acquisition on, only
-the caller that acquired gets one, and a thread that may belong to a pool only within its ``with``
-block.
+If no rule applies, the call raises ``RuntimeError``. It also raises in two ambiguous cases.
+
+The first is a replaced acquisition. Suppose that task A acquires, and that task B later acquires
+again on its behalf, for example to campaign again. A call by A could now refer to either. B counts
+as replacing A's acquisition if B has released it, or if it was lost outside a ``with`` block.
+
+The second is a request for a token or a fence, which must never reach a former holder. Once the
+object has been acquired twice, only a caller that has acquired gets them. A pool's thread runs the
+jobs of many callers, so a thread that may belong to one gets them only inside its ``with`` block.
 """
 
 import os

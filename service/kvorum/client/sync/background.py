@@ -132,10 +132,12 @@ class Background:
         caller: WaitingCaller | None = None,
         spares: SpareThreads | None = None,
     ) -> None:
-        """Start the thread outside the current trace, except while ``caller`` waits for it.
+        """Run ``work`` in a new thread.
 
-        If that raises, ``stopped`` is set, since the thread may have started. With ``spares``, the
-        work starts after a short delay, unless it is stopped before.
+        Its requests belong to the current trace only for as long as ``caller`` waits for them.
+        With ``spares``, the work starts after a short delay, unless it is stopped before.
+
+        If this method raises, the thread may have started anyway, so ``stopped`` is set.
         """
         pid = os.getpid()
 

@@ -54,7 +54,7 @@ class Lost(threading.Event):
     """
 
     def __init__(self, lease: Lost | None = None) -> None:
-        """Create an event that is also set once the event ``lease`` is."""
+        """For the event of a lock, ``lease`` is that of its lease, whose loss it shares."""
         super().__init__()
         self._lease = lease
         self.validity: LeaseValidity = LeaseValidity() if lease is None else lease.validity

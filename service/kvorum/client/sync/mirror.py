@@ -35,12 +35,15 @@ from kvorum.client.sync.background import (
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.instance import MirrorInstance
 from kvorum.client.sync.lifecycle import START_WAIT_S, Recipe, Worker
-from kvorum.client.sync.recorder import FLUSH_S, Recorder
+from kvorum.client.sync.recorder import Recorder
 from kvorum.client.sync.runtime import is_suspended, run_in, wait_for, wait_in_property
 from kvorum.client.sync.streams import RangeItems, Watch
 from kvorum.client.wire import calls
 from kvorum.client.wire.feeds import Pager
 from kvorum.schemas.verdicts import is_record
+
+INSTANCE_WAIT_S = 1.0
+"""How long a start waits until a node lists the instance, so that the next write is checked."""
 
 _TURN_S = 1e-6
 """A pause that only lets other work run."""
@@ -259,7 +262,6 @@ class MirrorWorker(Worker):
             self._is_read_wanted = False
             served = tuple(self._waiting)
         callbacks = self._load()
-        listed_by_s = lease_clock() + FLUSH_S
         if self.failure is None and not self.is_stopped:
             if self._instance is not None:
                 self._instance.connect(lambda: self.pulse.is_alive)
@@ -279,8 +281,7 @@ class MirrorWorker(Worker):
             retries.succeeded()
             is_starting = (self.is_awaited or self.is_in_block) and not self.settled.is_set()
             if self._instance is not None and is_starting and self.failure is None:
-                # The next write of the caller of start() should be checked.
-                wait_for(self._instance.was_tried, listed_by_s - lease_clock())
+                wait_for(self._instance.was_tried, INSTANCE_WAIT_S)
             self._announce(callbacks, served)
             # A later call needs another read, which work() starts as soon as this returns.
             if not self._is_read_wanted:
