@@ -11,7 +11,7 @@ from kvorum.bulk.formats.names import named_format
 from kvorum.client.typed_settings.fields import Fields
 from kvorum.file_mirror.rendering import FORMATS, Renderer
 from kvorum.file_mirror.target import Target
-from kvorum.file_mirror.validation import Validator
+from kvorum.file_mirror.validation import Judge
 from kvorum.util.reporting import InvalidOption
 from kvorum.util.text import printable
 from kvorum.util.timed_commands import Finished, run_timed
@@ -20,11 +20,11 @@ lazy from kvorum.file_mirror.templates import Template
 
 
 class Definition(NamedTuple):
-    """``type_name`` identifies what the mirror accepts. It is "" if it gives no verdicts."""
+    """``type_name`` identifies what the mirror accepts. It is "" if it refuses nothing."""
 
     prefix: str
     target: Target
-    validator: Validator
+    judge: Judge
     type_name: str
     reload: str | None
     allows_empty: bool
@@ -53,11 +53,11 @@ def define(
     target = Target(file)
     target.prepare()
     renderer = Renderer(Fields(prefix).prefix, form, rules, allows_empty)
-    validator = Validator(renderer, None if check is None else partial(_check, check, target))
+    judge = Judge(renderer, None if check is None else partial(_check, check, target))
     is_validating = any(option is not None for option in (template, schema, check))
     type_name = _type_name(renderer, check) if is_validating else ""
     warnings = [] if rules is None else rules.warnings
-    return Definition(renderer.prefix, target, validator, type_name, reload, allows_empty, warnings)
+    return Definition(renderer.prefix, target, judge, type_name, reload, allows_empty, warnings)
 
 
 def _protect_inputs(file: Path, *inputs: Path | None) -> None:

@@ -42,7 +42,7 @@ class Installer:
     """Keeps the file equal to a content, and the program in step with the file.
 
     One thread calls :meth:`step`, at ``due_s`` and after ``wake``. A reload runs in another, so
-    that a slow one delays no verdict.
+    that a slow one delays no validation.
     """
 
     def __init__(self, target: Target, command: str | None, wake: Callable[[], None]) -> None:
@@ -87,15 +87,14 @@ class Installer:
         if self._write_error:
             return Stuck(InstanceState.CANNOT_WRITE, self._revision, self._write_error)
         if self._reload_problem:
-            text = f"the reload {self._reload_problem}"
-            return Stuck(InstanceState.RELOAD_FAILS, self._revision, text)
+            return Stuck(InstanceState.RELOAD_FAILS, self._revision, f"it {self._reload_problem}")
         return None
 
     def install(self, content: bytes, revision: int) -> None:
         self._revision = revision
         if content != self._content:
             self._content = content
-            self._reason = f"as of revision {revision}"
+            self._reason = f"with the settings of revision {revision}"
             self._write()
         elif not self._write_error:
             self._written_revision = revision

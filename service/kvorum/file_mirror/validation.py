@@ -1,32 +1,38 @@
 """Deciding whether keys are valid, with a check that can itself be faulty.
 
-A rejection takes a change back, so it needs proof. A schema or a template always gives the same
+A rejection refuses a write, so it needs proof. A schema or a template always gives the same
 result. The check command can fail by chance, or be broken. Its failure therefore counts only if it
 then passes on the last valid content, and fails on the candidate again.
 
-A key with a granted lease is a *registration*, and every other key is a setting. Nobody waits for
-a verdict on a registration, and one faulty instance must not stop the others from being listed. So
-an invalid one is left out, with a warning. If one fails with new settings, but is valid with the
-last valid ones, the new settings are at fault.
+A key with a granted lease is a *registration*, and every other key is a setting. No node asks about
+a registration, and one faulty backend must not stop the others from being listed. So an invalid one
+is left out, with a warning. If one fails with new settings, but is valid with the last valid ones,
+the new settings are at fault.
 
 A check that does not finish rejects no setting. With new registrations, it is stopped once it takes
 much longer than usual, and the registrations that cause this are left out.
 
 A registration that a check has left out is *suspended*: validations skip it, so it delays no
-change. Only :meth:`Validator.retry` checks it again, and that gives way to any other work.
+change. Only :meth:`Judge.retry` checks it again, and that gives way to any other work.
+
+All of this needs a memory of the stored keys. A question about keys that are not stored is put to a
+copy of the judge, which logs nothing and is then discarded. Only the check's result remains.
 """
 
 import logging
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
+from copy import copy
 from time import monotonic
 from typing import NamedTuple
 
 from kvorum.bulk.settings_types.documents import CannotCheck, InvalidSettings, is_registration
 from kvorum.client.errors import TypeMismatch
-from kvorum.client.model import MISSING, KeyValue
-from kvorum.client.typed_settings.fields import Checked, summary
+from kvorum.client.mirrors.validator import Invalid, Result, Unchecked, Valid
+from kvorum.client.model import KeyValue
+from kvorum.client.typed_settings.fields import summary
+from kvorum.file_mirror.recent_checks import RecentChecks
 from kvorum.file_mirror.reloading import retry_delay_s
 from kvorum.file_mirror.rendering import Renderer, left_out
 from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
@@ -51,7 +57,7 @@ type _Items = dict[str, KeyValue]
 
 
 class GaveWay(Exception):
-    """A check was cancelled for other work. See :meth:`Validator.giving_way`."""
+    """A check was cancelled for other work. See :meth:`Judge.giving_way`."""
 
 
 class _CannotCheck(Exception):
@@ -84,11 +90,12 @@ class _Attempt(NamedTuple):
     problems: tuple[Remark, ...] = ()
     is_certain: bool = True
     is_too_slow: bool = False
-    output: str = ""  # It can quote values, so it is only for the local log.
+    check: Finished | None = None
+    """The failed check. Its output can quote values, so it is only for the local log."""
 
 
-class Validator:
-    """Validates one state of the keys after another, and remembers the last valid one."""
+class Judge:
+    """Validates one state of the stored keys after another, and remembers the last valid one."""
 
     def __init__(self, renderer: Renderer, check: Check | None) -> None:
         self._renderer = renderer
@@ -101,6 +108,14 @@ class Validator:
         self._short_limit_s = LIMIT_S
         self._new_limit_s = LIMIT_S  # The current limit of a check with new registrations.
         self._is_needed: Callable[[], bool] = _never
+        self._is_question = False
+        self._recent = RecentChecks()
+        self._render_s = 0.0
+
+    @property
+    def check_s(self) -> float:
+        """How long a validation takes that has to run the check once."""
+        return self._render_s + self._recent.last_s
 
     @contextmanager
     def giving_way(self, is_needed: Callable[[], bool]) -> Iterator[None]:
@@ -111,8 +126,19 @@ class Validator:
         finally:
             self._is_needed = _never
 
-    def validate(self, items: Iterable[KeyValue], *, is_final: bool = False) -> Checked:
-        """Return the file's content as the value. An error without problems is "cannot check".
+    def answer(self, items: Iterable[KeyValue]) -> Result[bytes]:
+        """Validate keys that may never be stored, without an effect on later results.
+
+        A check gives way only once it takes much longer than usual. Otherwise, a stream of stored
+        changes would leave every write unchecked.
+        """
+        twin = copy(self)
+        twin._suspensions = dict(self._suspensions)  # noqa: SLF001  # the same class
+        twin._is_question = True  # noqa: SLF001
+        return twin.validate(items)
+
+    def validate(self, items: Iterable[KeyValue], *, is_final: bool = False) -> Result[bytes]:
+        """Validate stored keys. The value of a valid result is the file's content.
 
         ``is_final`` means that no retry follows, so that each registration gets the full time.
         """
@@ -128,15 +154,14 @@ class Validator:
                 self._new_limit_s = LIMIT_S
                 attempt, warnings = self._judge(keys)
         except _CannotCheck as reason:
-            detail = f"cannot check the settings below {self._prefix}: {reason}"
-            return Checked(MISSING, TypeMismatch(printable(detail), key=self._prefix), [], [])
+            return Unchecked(printable(str(reason)))
         if not attempt.problems:
             self._valid = attempt
-            return Checked(attempt.content, None, [], [*warnings, *attempt.warnings])
+            return Valid(attempt.content, [*warnings, *attempt.warnings])
         problems = list(attempt.problems)
         detail = f"the settings below {self._prefix} are invalid: {summary(problems)}"
         error = TypeMismatch(printable(detail), key=problems[0].key)
-        return Checked(MISSING, error, problems, warnings)
+        return Invalid(error, problems, warnings)
 
     def _judge(self, items: _Items) -> tuple[_Attempt, list[Remark]]:
         """Return a certain result, and a warning for each registration that it leaves out."""
@@ -150,53 +175,89 @@ class Validator:
         return attempt, warnings + invalid
 
     def _attempt(self, items: _Items, *, is_control: bool = False) -> _Attempt:
+        attempt = self._rendered(items)
+        if attempt.problems or self._check is None:
+            return attempt
+        if not is_control:
+            if self._valid is not None and attempt.content == self._valid.content:
+                return attempt
+            if known := self._recent.recall(attempt.content, is_question=self._is_question):
+                if known.code:
+                    self._log_output(known)
+                return self._with_check(attempt, known)._replace(is_certain=True)
+        is_limited = not is_control and self._new_registrations(items)
+        finished = self._run(
+            self._check, attempt.content, self._new_limit_s if is_limited else LIMIT_S
+        )
+        if self._is_question and not (finished.code or is_control):
+            self._recent.add(attempt.content, finished)
+        return self._with_check(attempt, finished)
+
+    def _rendered(self, items: _Items) -> _Attempt:
+        started_s = monotonic()
         try:
-            content, warnings = self._renderer.render(items.values())
+            return _Attempt(items, *self._renderer.render(items.values()))
         except InvalidSettings as invalid:
             return _Attempt(items, problems=tuple(invalid.problems))
         except TookTooLong:
-            failure = self._failed(items, f"validation takes more than {VALIDATION_CPU_S:g} s")
-            return failure._replace(is_too_slow=True)
+            problem = Remark(self._prefix, f"validation takes more than {VALIDATION_CPU_S:g} s")
+            return _Attempt(items, problems=(problem,), is_certain=False, is_too_slow=True)
         except CannotCheck as reason:
             raise _Unfinished(str(reason)) from None
         except Exception as error:  # noqa: BLE001 - no value may end the mirror
             # The message and the traceback can quote a value.
             raise _Unfinished(f"the validation fails with {type(error).__name__}") from None
-        is_known = not is_control and self._valid is not None and content == self._valid.content
-        if self._check is None or is_known:
-            return _Attempt(items, content, warnings)
-        is_limited = not is_control and self._new_registrations(items)
-        limit_s = self._new_limit_s if is_limited else LIMIT_S
-        started_s = monotonic()
-        code, problem, output = self._check(content, limit_s, self._is_needed)
-        if code is None and self._is_needed():
-            raise GaveWay
-        if code is None:
-            self._log_output(output)
-            raise _Unfinished(f"the check {problem}")
-        if code:
-            return self._failed(items, f"the check {problem}", output)
-        limit_s = math.ceil(_SHORT_LIMIT_FACTOR * (monotonic() - started_s))
-        self._short_limit_s = min(max(limit_s, _SHORT_LIMIT_S_MIN), LIMIT_S)
-        return _Attempt(items, content, warnings)
+        finally:
+            self._render_s = monotonic() - started_s
 
-    def _failed(self, items: _Items, text: str, output: str = "") -> _Attempt:
-        problem = Remark(self._prefix, f"{text}; see the mirror's log" if output else text)
-        return _Attempt(items, problems=(problem,), is_certain=False, output=output)
+    def _run(self, check: Check, content: bytes, limit_s: float) -> Finished:
+        """Run the check, and return its result if it has one."""
+        started_s = monotonic()
+        protected_until_s = started_s + (self._short_limit_s if self._is_question else 0)
+
+        def is_cancelled() -> bool:
+            return self._is_needed() and monotonic() >= protected_until_s
+
+        finished = check(content, limit_s, is_cancelled)
+        if finished.code is None and is_cancelled():
+            raise GaveWay
+        if finished.code is None:
+            self._log_output(finished)
+            raise _Unfinished(f"the check {finished.problem}")
+        self._recent.last_s = monotonic() - started_s
+        if not finished.code:
+            limit_s = math.ceil(_SHORT_LIMIT_FACTOR * self._recent.last_s)
+            self._short_limit_s = min(max(limit_s, _SHORT_LIMIT_S_MIN), LIMIT_S)
+        return finished
+
+    def _with_check(self, attempt: _Attempt, finished: Finished) -> _Attempt:
+        if not finished.code:
+            return attempt
+        advice = "; see the mirror's log" if finished.output and not self._is_question else ""
+        problem = Remark(self._prefix, f"the check {finished.problem}{advice}")
+        return attempt._replace(problems=(problem,), is_certain=False, check=finished)
 
     def _confirm(self, failure: _Attempt, control: _Attempt | None) -> _Attempt:
         """Return a certain result for the keys of a failure. ``control`` has passed before."""
         if failure.is_certain:
             return failure
-        self._log_output(failure.output)
+        if failure.check is not None:
+            self._log_output(failure.check)
         text = failure.problems[0].text.partition(";")[0]
         if control is None:
             raise _CannotCheck(f"{text}, and it has not yet passed on any settings")
         if self._attempt(control.items, is_control=True).problems:
+            self._recent.clear()
             raise _ControlFailed(f"{text}, and it also fails on the last valid settings")
         return self._attempt(failure.items)
 
-    def _log_output(self, output: str) -> None:
+    def _remembered(self, confirmed: _Attempt) -> _Attempt:
+        if self._is_question and confirmed.check is not None:
+            self._recent.add(confirmed.content, confirmed.check)
+        return confirmed
+
+    def _log_output(self, finished: Finished) -> None:
+        output = "" if self._is_question else finished.output
         if output and output != self._logged_output:
             _log.warning("the check printed:\n%s", printable(output, keep=frozenset("\n\t")))
         self._logged_output = output
@@ -248,7 +309,7 @@ class Validator:
             return attempt, warnings
         start = self._valid_part(attempt.items, suspects) if suspects else None
         if start is None:
-            return self._confirm(attempt, self._valid), warnings
+            return self._remembered(self._confirm(attempt, self._valid)), warnings
         rest = list(_without(suspects, start.items).values())
         return self._add(start, rest, warnings), warnings
 

@@ -233,7 +233,7 @@ def test_a_revision_is_in_force_after_its_reload(program: Program) -> None:
     installer.install(b"b", 3)
     program.run_until(10)
     installer.install(b"b", 4)
-    stuck = Stuck(InstanceState.RELOAD_FAILS, 4, "the reload failed")
+    stuck = Stuck(InstanceState.RELOAD_FAILS, 4, "it failed")
     assert (installer.revision_in_force, installer.stuck) == (2, stuck)
 
     program.is_up = True

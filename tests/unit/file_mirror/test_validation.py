@@ -10,11 +10,11 @@ from typing import Any, override
 import pytest
 
 from kvorum.bulk.settings_types.json_schema import Schema
+from kvorum.client.mirrors.validator import Invalid, Result, Unchecked, Valid
 from kvorum.client.model import KeyValue
-from kvorum.client.typed_settings.fields import Checked
-from kvorum.file_mirror import rendering, validation
+from kvorum.file_mirror import recent_checks, rendering, validation
 from kvorum.file_mirror.rendering import Renderer
-from kvorum.file_mirror.validation import GaveWay, Validator
+from kvorum.file_mirror.validation import GaveWay, Judge
 from kvorum.util.timed_commands import Finished
 
 
@@ -26,34 +26,37 @@ class Bench:
         self.rejects: Callable[[bytes], bool] = lambda content: b"bad" in content
         self.runs = 0
         self.items: list[KeyValue] = []
-        self.validator = Validator(Renderer("app/", "json", schema), self._check)
+        self.judge = Judge(Renderer("app/", "json", schema), self._check)
 
     def _check(self, content: bytes, limit_s: float, is_cancelled: Callable[[], bool]) -> Finished:
         self.runs += 1
         code = self.script.pop(0) if self.script else int(self.rejects(content))
         return Finished(code, "failed", content.decode())
 
-    def validate(self, mode: object, lease: str = "7", **servers: object) -> Checked:
-        items = [KeyValue("app/mode", json.dumps(mode).encode(), 1, 1, 1)]
-        for name, value in servers.items():
-            items.append(
-                KeyValue(f"app/servers/{name}", json.dumps(value).encode(), 1, 1, 1, lease)
-            )
-        self.items = items
-        return self.validator.validate(items)
+    def validate(self, mode: object, lease: str = "7", **servers: object) -> Result[bytes]:
+        self.items = items_of(mode, lease, servers)
+        return self.judge.validate(self.items)
+
+    def ask(self, mode: object, **servers: object) -> Result[bytes]:
+        return self.judge.answer(items_of(mode, "7", servers))
 
 
-def outcome(checked: Checked) -> str:
-    if checked.error is None:
-        return "accepted"
-    return "rejected" if checked.problems else "unchecked"
+def items_of(mode: object, lease: str, servers: dict[str, object]) -> list[KeyValue]:
+    items = [KeyValue("app/mode", json.dumps(mode).encode(), 1, 1, 1)]
+    for name, value in servers.items():
+        items.append(KeyValue(f"app/servers/{name}", json.dumps(value).encode(), 1, 1, 1, lease))
+    return items
 
 
-def servers_of(checked: Checked) -> dict[str, Any]:
+def outcome(checked: Result[bytes]) -> str:
+    return {Valid: "accepted", Invalid: "rejected", Unchecked: "unchecked"}[type(checked)]
+
+
+def servers_of(checked: Result[bytes]) -> dict[str, Any]:
     return json.loads(checked.value).get("servers", {})
 
 
-def left_out(checked: Checked) -> set[str]:
+def left_out(checked: Result[bytes]) -> set[str]:
     return {warning.key.removeprefix("app/servers/") for warning in checked.warnings}
 
 
@@ -101,6 +104,45 @@ def test_the_output_is_only_in_the_log(bench: Bench, caplog: pytest.LogCaptureFi
     checked = bench.validate("bad-hunter2")
     assert "hunter2" not in f"{checked.error}{checked.problems}"
     assert "hunter2" in caplog.text
+
+
+def test_a_question_leaves_no_trace(bench: Bench, caplog: pytest.LogCaptureFixture) -> None:
+    refusal = bench.ask("bad-hunter2")
+    assert (outcome(refusal), "log" in str(refusal)) == ("rejected", False)
+    bench.script = [None]
+    assert outcome(bench.ask("hunter2")) == "unchecked"
+    assert left_out(bench.ask("second", a="bad-hunter2")) == {"a"}
+    assert (caplog.text, bench.judge.retry_s) == ("", math.inf)
+    runs = bench.runs
+    assert outcome(bench.validate("first")) == "accepted"
+    assert bench.runs == runs, "the last valid content is still the same"
+
+
+@pytest.mark.parametrize(("mode", "expected"), [("good", "accepted"), ("bad", "rejected")])
+def test_a_stored_change_reuses_the_result_of_its_question_once(
+    bench: Bench, mode: str, expected: str
+) -> None:
+    assert outcome(bench.ask(mode)) == expected
+    runs = bench.runs
+    assert (outcome(bench.validate(mode)), bench.runs) == (expected, runs)
+    bench.validate("first")
+    runs = bench.runs
+    bench.validate(mode)
+    assert bench.runs > runs
+
+
+def test_a_refused_write_can_succeed_once_its_cause_is_gone(bench: Bench) -> None:
+    assert outcome(bench.ask("bad")) == "rejected"
+    bench.rejects = lambda _content: False
+    assert outcome(bench.ask("bad")) == "accepted"
+    assert outcome(bench.validate("bad")) == "accepted"
+
+
+def test_the_result_of_a_question_expires(bench: Bench, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(recent_checks, "FRESH_S", 0)
+    bench.ask("second")
+    bench.rejects = lambda content: b"second" in content
+    assert outcome(bench.validate("second")) == "rejected"
 
 
 @pytest.mark.parametrize("needs_a_server", [False, True])
@@ -194,20 +236,22 @@ class Hanging(Bench):
     @override
     def _check(self, content: bytes, limit_s: float, is_cancelled: Callable[[], bool]) -> Finished:
         if self.word in content:
-            if is_cancelled():
-                return Finished(None, "was cancelled")
-            self.now_s += min(self.slow_s, limit_s)
+            end_s = self.now_s + min(self.slow_s, limit_s)
+            while self.now_s < end_s:
+                if is_cancelled():
+                    return Finished(None, "was cancelled")
+                self.now_s = min(self.now_s + 0.25, end_s)
             if self.slow_s > limit_s:
                 return Finished(None, "did not finish")
         return super()._check(content, limit_s, is_cancelled)
 
-    def retry(self, times: int) -> Checked:
+    def retry(self, times: int) -> Result[bytes]:
         """Wait for the next retries, and validate the last keys again."""
         for _ in range(times):
-            if self.validator.retry_s < math.inf:
-                self.now_s = max(self.now_s, self.validator.retry_s)
-                self.validator.retry(self.items)
-        return self.validator.validate(self.items)
+            if self.judge.retry_s < math.inf:
+                self.now_s = max(self.now_s, self.judge.retry_s)
+                self.judge.retry(self.items)
+        return self.judge.validate(self.items)
 
 
 def test_registrations_that_hang_the_check_freeze_nothing(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -236,10 +280,21 @@ def test_a_suspended_registration_delays_no_change(
 def test_a_retry_gives_way_and_is_repeated(monkeypatch: pytest.MonkeyPatch) -> None:
     bench = Hanging(monkeypatch)
     bench.validate("first", b="hangs")
-    with pytest.raises(GaveWay), bench.validator.giving_way(lambda: True):
-        bench.validator.retry(bench.items)
+    with pytest.raises(GaveWay), bench.judge.giving_way(lambda: True):
+        bench.judge.retry(bench.items)
     bench.slow_s = 0.5
     assert servers_of(bench.retry(times=1)) == {"b": "hangs"}
+
+
+def test_only_an_unusually_slow_question_gives_way(monkeypatch: pytest.MonkeyPatch) -> None:
+    bench = Hanging(monkeypatch)
+    with bench.judge.giving_way(lambda: True):
+        with pytest.raises(GaveWay):
+            bench.ask("hangs", a="good")
+        assert bench.now_s == 1
+        bench.slow_s = 0.75
+        assert outcome(bench.ask("hangs", a="good")) == "accepted"
+    assert bench.judge.check_s == 0.75
 
 
 def test_a_slow_registration_gets_the_full_time_in_the_end(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -249,7 +304,7 @@ def test_a_slow_registration_gets_the_full_time_in_the_end(monkeypatch: pytest.M
     assert servers_of(bench.retry(times=5)) == {"b": "hangs"}
     fresh = Hanging(monkeypatch)
     fresh.slow_s = 29
-    assert servers_of(fresh.validator.validate(bench.items, is_final=True)) == {"b": "hangs"}
+    assert servers_of(fresh.judge.validate(bench.items, is_final=True)) == {"b": "hangs"}
 
 
 def test_a_retry_ignores_other_invalid_registrations(tmp_path: Path) -> None:
@@ -257,7 +312,7 @@ def test_a_retry_ignores_other_invalid_registrations(tmp_path: Path) -> None:
     bench.validate("first")
     assert left_out(bench.validate("first", a=[], b="bad")) == {"a", "b"}
     bench.rejects = lambda _content: False
-    assert bench.validator.retry(bench.items)
+    assert bench.judge.retry(bench.items)
 
 
 def test_a_suspension_ends_with_its_registration(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -265,7 +320,7 @@ def test_a_suspension_ends_with_its_registration(monkeypatch: pytest.MonkeyPatch
     bench.validate("first", b="hangs")
     bench.validate("first")
     bench.retry(times=1)
-    assert bench.validator.retry_s == math.inf
+    assert bench.judge.retry_s == math.inf
 
 
 @pytest.mark.parametrize("word", [b"{", b"second"])

@@ -11,7 +11,8 @@ from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console
 from kvorum.client.errors import Unavailable
 from kvorum.file_mirror.definition import define
-from kvorum.file_mirror.running import Service, run_once
+from kvorum.file_mirror.once import run_once
+from kvorum.file_mirror.running import Service
 from kvorum.util.text import printable
 
 

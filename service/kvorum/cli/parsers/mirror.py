@@ -8,10 +8,11 @@ Keep FILE equal to the keys below PREFIX, including leased ones. Its extension s
 YAML or an env file, unless you give a template. New content must render, match the schema and pass
 the check. It then replaces FILE atomically, and the reload command runs. An outage changes nothing.
 
-With a template, a schema or a check, the mirror reports its verdict to each writer, so that an
-invalid change is taken back, and a new instance starts from the last valid settings.
+With a template, a schema or a check, the mirror refuses a write that would make its settings
+invalid, and a new instance starts from the last valid ones. `kvorum mirrors` lists the instances.
 
-Both commands run in a shell, for at most 30 s. The check must test the file "$KVORUM_FILE".
+Both commands run in a shell. The check must test the file "$KVORUM_FILE" within 30 s. The reload
+can take 10 minutes.
 
 examples:
   kvorum mirror shop/ settings.json --schema schema.json
@@ -32,4 +33,4 @@ class MirrorArguments(ClientArguments):
     check = optional("--check CMD", 'command that must succeed on "$KVORUM_FILE"')
     reload = optional("--reload CMD", "command to run after FILE has changed")
     allow_empty = flag("--allow-empty", "accept a prefix without keys")
-    once = flag("--once", "update FILE and exit; in an outage, succeed if it exists")
+    once = flag("--once", "update FILE and exit; in an outage, keep an earlier FILE")
