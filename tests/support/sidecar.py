@@ -50,10 +50,12 @@ def change_settings(pods: Pods) -> Iterator[str]:
     yield "a change reached all pods"
 
     typo = pods.kvorum("put", "greeter/open", "flase")
-    assert (typo.returncode, "taken back" in typo.stderr) == (1, True), typo
+    assert typo.returncode == 1, typo
+    assert "rejects this change: open does not match" in typo.stderr, typo
+    assert "flase" not in pods.kvorum("history", "greeter/open").stdout
     assert pods.kvorum("get", "greeter/open").stdout.strip() == "true"
     assert pods.responses() == {"Welcome"}
-    yield "a typo was taken back"
+    yield "a typo was refused"
 
     put("greeter/open", "0.5", "--keep-rejected")
     assert pods.kvorum("put", "greeter/greeting", "Later").returncode == 7

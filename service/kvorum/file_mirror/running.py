@@ -168,8 +168,8 @@ class Service(Listener[bytes]):
     def _answer(self, items: list[KeyValue]) -> Result[bytes] | None:
         """Validate the keys of a question. Return None if that has given way to a stored change."""
         last = self._validated
-        if last and isinstance(last.result, Invalid) and not changed_keys(last.newest.items, items):
-            return last.result
+        if last and not (isinstance(last.result, Valid) or changed_keys(last.newest.items, items)):
+            return last.result  # Finding that again would take several checks, or a timeout.
         with suppress(GaveWay), self._judge.giving_way(self._has_stored_work):
             return self._judge.answer(items)
         return None

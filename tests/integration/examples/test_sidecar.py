@@ -115,8 +115,7 @@ class LocalPod:
 
 
 @pytest.fixture
-def pod(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[LocalPod]:
-    monkeypatch.setattr("kvorum.cli.keys.verdict_wait.WAIT_S", 60)
+def pod(tmp_path: Path) -> Iterator[LocalPod]:
     key, authority = SigningKey("1"), Authority(tmp_path)
     pair = authority.node()
     with serving_issuer(tmp_path) as issuer, closing(NodeProcess(tmp_path)) as node:

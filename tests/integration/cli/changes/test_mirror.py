@@ -1,24 +1,29 @@
 """`kvorum mirror`, as a process beside a real node."""
 
 import json
+import re
+import shlex
+import sys
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
 from pathlib import Path
 from socketserver import BaseRequestHandler, TCPServer
 from threading import Thread
 from typing import Any
 
-import httpx
 import pytest
 
-from kvorum.cli.keys import verdict_wait
 from kvorum.client import Client
+from kvorum.schemas.instances import GroupKind, InstanceState, MirrorGroup
 from tests.support.cli.command_line import CommandLine, ended
 from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
 SCHEMA = {"required": ["rate"], "properties": {"rate": {"type": "integer"}}}
+MANUAL = Path(__file__).resolve().parents[4] / "docs/reference/mirror.md"
 CHECK = """
+cat "$KVORUM_FILE" >> checked
 while [ -e hold ]; do touch held; sleep 0.05; done
 while grep -q hangs "$KVORUM_FILE" && [ ! -e cured ]; do touch hanging; sleep 0.05; done
 while grep -q odd "$KVORUM_FILE" && [ -e stuck ]; do touch hanging; sleep 0.05; done
@@ -45,7 +50,7 @@ class Site:
     def mirrored(self, *options: str) -> Iterator[None]:
         with self.kvorum.started(*self.words(), *options) as process:
             self.await_file(rate=1)
-            self.await_verdict("isCurrent")
+            self.await_state(InstanceState.IN_FORCE)
             yield
             process.terminate()
             code, _out, self.log = ended(process)
@@ -53,16 +58,16 @@ class Site:
             assert "Traceback" not in self.log
 
     def put(self, name: str, value: object, **options: Any) -> None:
-        """Write a key, and wait for no verdict."""
-        self.client.put(self.prefix + name, value, **options)
+        """Write a key without a check."""
+        self.client.put(self.prefix + name, value, skip_check=True, **options)
 
-    def verdicts(self) -> list[dict[str, Any]]:
-        path = f"/verdicts?prefix={self.prefix}"
-        response = self.node.request("GET", path, headers={"X-Kvorum-Connections": "true"})
-        return response.json()["verdicts"]
+    def groups(self) -> list[MirrorGroup]:
+        return self.client.mirrors(self.prefix).groups
 
-    def await_verdict(self, flag: str) -> dict[str, Any]:
-        return eventually(flag, lambda: [each for each in self.verdicts() if each[flag]])[0]
+    def await_state(self, state: InstanceState) -> MirrorGroup:
+        return eventually(state, lambda: [each for each in self.groups() if state in each.counts])[
+            0
+        ]
 
     def await_file(self, **settings: object) -> None:
         eventually(f"the file has {settings}", lambda: content_of("app.json") == settings)
@@ -77,33 +82,56 @@ def site(
     node: NodeProcess, own: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> Iterator[Site]:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(verdict_wait, "WAIT_S", 60)
     with Client(node.url) as client:
         yield Site(node, client, own)
         client.delete_range(prefix=f"_mirrors/{own}")
 
 
-def test_a_typo_is_taken_back_and_a_broken_check_takes_nothing_back(site: Site) -> None:
+def test_a_typo_is_refused_and_a_broken_check_refuses_nothing(site: Site) -> None:
     with site.mirrored("--reload", 'cat "$KVORUM_FILE" >> reloaded'):
         for name in ("rate", "mode"):
             failed = site.kvorum("put", site.prefix + name, "hunter2", code=1)
-            assert "kvorum mirror rejects this change" in failed.err
+            assert "rejects this change" in failed.err
             assert "hunter2" not in failed.err
 
-        Path("hold").touch()
-        site.put("rate", "2")
-        assert site.await_verdict("isConnected")["isAccepted"]
-        Path("broken").touch()
-        Path("hold").unlink()
-        verdict = site.await_verdict("cannotCheck")
-        assert verdict["isAccepted"]
-        assert content_of("app.json") == {"rate": 1}
+        assert "in force" in site.kvorum("put", f"{site.prefix}rate", "4321").err
+        assert "4321" in Path("reloaded").read_text()
+        assert Path("checked").read_text().count("4321") == 1
 
+        Path("broken").touch()
+        failed = site.kvorum("put", f"{site.prefix}rate", "2", code=9)
+        assert "also fails on the last valid settings" in failed.err
+        assert content_of("app.json") == {"rate": 4321}
         Path("broken").unlink()
-        site.await_file(rate=2)
-        assert not site.await_verdict("isCurrent")["cannotCheck"]
-        eventually("a reload", lambda: Path("reloaded").read_text().count("rate") == 2)
-    assert "hunter2" not in Path("reloaded").read_text()
+        site.await_state(InstanceState.IN_FORCE)
+        assert content_of("app.json") == {"rate": 2}
+    assert "hunter2" not in Path("reloaded").read_text() + site.log
+
+
+def test_a_plain_mirror_reports_a_slow_reload_and_a_failed_one(site: Site) -> None:
+    reload = "while [ -e hold ]; do sleep 0.05; done; [ ! -e broken ]"
+    with site.kvorum.started("mirror", site.prefix, "app.env", "--reload", reload):
+        group = site.await_state(InstanceState.IN_FORCE)
+        assert (group.kind, group.instances[0].file) == (GroupKind.PLAIN, f"{Path.cwd()}/app.env")
+        for name in ("hold", "broken"):
+            Path(name).touch()
+        site.put("rate", 2)
+        site.await_state(InstanceState.WORKING)
+        Path("hold").unlink()
+        [instance] = site.await_state(InstanceState.RELOAD_FAILS).instances
+        assert instance.problem == "it exited with code 1"
+        Path("broken").unlink()
+        site.await_state(InstanceState.IN_FORCE)
+
+
+def test_a_stored_change_does_not_wait_for_a_question_that_hangs(site: Site) -> None:
+    with site.mirrored(), ThreadPoolExecutor() as pool:
+        write = pool.submit(site.kvorum, "put", f"{site.prefix}mode", "hangs", code=None)
+        eventually("the check", Path("hanging").exists)
+        site.put("rate", 2)
+        eventually("the file changes", lambda: content_of("app.json")["rate"] == 2, within_s=25)
+        Path("cured").touch()
+        write.result()
 
 
 def test_a_rejected_import_reaches_no_file_and_stops_no_registration(site: Site) -> None:
@@ -114,7 +142,7 @@ def test_a_rejected_import_reaches_no_file_and_stops_no_registration(site: Site)
         site.put("mode", "hunter2", changeset=changeset)
         eventually("the check", Path("held").exists)
         Path("hold").unlink()
-        assert not site.await_verdict("isCurrent")["isAccepted"]
+        site.await_state(InstanceState.REJECTS)
 
         with site.client.lease(60) as lease:
             site.put("servers/bad", "hunter2", lease=lease)
@@ -128,8 +156,9 @@ def test_a_rejected_import_reaches_no_file_and_stops_no_registration(site: Site)
 def test_a_registration_that_hangs_the_check_is_retried_beside_other_changes(site: Site) -> None:
     with site.mirrored(), site.client.lease(60) as lease:
         site.put("servers/a", "hangs", lease=lease)
-        [warning] = site.await_verdict("warnings")["warnings"]
-        assert "did not finish" in warning["text"]
+        [warning] = eventually("a warning", lambda: site.groups()[0].warnings)
+        assert "did not finish" in warning.text
+        site.await_state(InstanceState.IN_FORCE)
         Path("hanging").unlink()
         eventually("a retry", Path("hanging").exists)
         site.put("rate", 2)
@@ -142,19 +171,19 @@ def test_the_retry_of_a_broken_check_gives_way_to_a_correction(site: Site) -> No
     with site.mirrored():
         Path("broken").touch()
         site.put("mode", "odd")
-        site.await_verdict("cannotCheck")
+        site.await_state(InstanceState.CANNOT_CHECK)
         Path("stuck").touch()
         eventually("a retry", Path("hanging").exists)
         Path("broken").unlink()
-        assert "accepts" in site.kvorum("put", f"{site.prefix}mode", "even").err
+        assert "in force" in site.kvorum("put", f"{site.prefix}mode", "even").err
     assert "did not finish" not in site.log
 
 
-def test_once_leaves_a_copy_but_no_verdict(site: Site) -> None:
+def test_once_leaves_a_copy_but_is_no_instance(site: Site) -> None:
     site.kvorum(*site.words(), "--once")
     site.put("rate", "many")
     assert "rate does not match" in site.kvorum(*site.words("new.json"), "--once").err
-    assert (content_of("new.json"), site.verdicts()) == ({"rate": 1}, [])
+    assert (content_of("new.json"), site.groups()) == ({"rate": 1}, [])
 
 
 def test_without_a_validation_nothing_is_recorded_or_wiped(site: Site) -> None:
@@ -230,19 +259,22 @@ def test_a_watch_names_the_changeset_that_a_revision_continues(site: Site) -> No
 
 
 @pytest.mark.long
-def test_a_user_that_may_only_read_gives_verdicts(
+def test_a_user_that_may_only_read_refuses_a_write(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(verdict_wait, "WAIT_S", 60)
     Path("users").mkdir()
     Path("t.j2").write_text("{{ settings.name }}")
-    applications = {"web": {"read": ["app/"], "passwordFile": "web"}}
+    applications = {
+        "web": {"read": ["app/"], "passwordFile": "web"},
+        "shop": {"readWrite": ["shop/"], "locks": True, "passwordFile": "shop"},
+    }
     Path("apps.json").write_text(json.dumps({"applications": applications}))
     with closing(NodeProcess(tmp_path)) as node:
         node.environ["AUTH_SETUP_DIR"] = str(tmp_path / "users")
-        root, web = CommandLine(node.url), CommandLine(node.url)
-        for run, file in ((root, tmp_path / "users/root"), (web, tmp_path / "web")):
+        root, web, shop = (CommandLine(node.url) for _ in range(3))
+        for run, name in ((root, "users/root"), (web, "web"), (shop, "shop")):
+            file = tmp_path / name
             file.write_text("correct horse battery")
             run.environ |= {"KVORUM_USER": file.name, "KVORUM_PASSWORD_FILE": str(file)}
         node.start()
@@ -255,22 +287,14 @@ def test_a_user_that_may_only_read_gives_verdicts(
             with CommandLine(node.url).started(*command.split()) as anonymous:
                 assert ended(anonymous)[0] == 1
         with web.started("mirror", "app/", "app.conf", "--template", "t.j2"):
-            eventually("a verdict", lambda: "accepts" in root("put", "app/a", "1").err)
-            assert "web mirror rejects this change" in root("del", "app/name", code=1).err
-            assert connected_applications(node, root) == ["web"]
+            eventually("an instance", lambda: "in force" in root("put", "app/a", "1").err)
+            assert "web mirror on " in root("del", "app/name", code=1).err
 
-
-def connected_applications(node: NodeProcess, root: CommandLine) -> list[str]:
-    """List them while the user ``web`` has a watch that names another application's verdict."""
-    key = "_mirrors/app/@other/verdict/v1/@t/"
-    stored = {"revision": 1, "keyCount": 1, "validRevision": 1, "problems": [], "warnings": []}
-    root("put", key, json.dumps(stored))
-    headers = {"X-Kvorum-Verdict-Key": key, "X-Kvorum-Connections": "true"}
-    with (
-        httpx.Client(base_url=node.url, auth=("web", "correct horse battery"), timeout=60) as web,
-        web.stream("GET", "/watch?prefix=app/", headers=headers) as watch,
-    ):
-        assert watch.is_success
-        verdicts = web.get("/verdicts", headers=headers).json()["verdicts"]
-    assert len(verdicts) == 2
-    return [verdict["application"] for verdict in verdicts if verdict["isConnected"]]
+        # The manual's rolling reload, with a stand-in for systemctl
+        [recipe] = re.findall(r"^--reload .*", MANUAL.read_text("utf-8"), re.MULTILINE)
+        recipe = recipe.replace("kvorum", f"{sys.executable} -m kvorum.cli.main").replace(
+            "systemctl", "touch"
+        )
+        root("put", "shop/rate", "1")
+        with shop.started("mirror", "shop/", "shop.json", "--once", *shlex.split(recipe)) as once:
+            assert (ended(once)[0], Path("restart").exists()) == (0, True)
