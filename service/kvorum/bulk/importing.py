@@ -1,12 +1,10 @@
 """An import: validate a file, write it in batches, and resume it if interrupted."""
 
-import os
 from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import cached_property, partial
 from itertools import chain, islice
-from pathlib import Path
 from typing import NamedTuple
 
 from kvorum.bulk.deploys.conflicts import StoreChange
@@ -42,7 +40,6 @@ from kvorum.bulk.writing.batching import (
 )
 from kvorum.bulk.writing.import_batches import (
     FAILURES_KEPT,
-    SUFFIX,
     Failure,
     Importer,
     ImportState,
@@ -50,6 +47,7 @@ from kvorum.bulk.writing.import_batches import (
     job_of,
     load_state,
     save_state,
+    state_file_of,
 )
 from kvorum.bulk.writing.journal import Journal, StepRejected
 from kvorum.bulk.writing.whole_check import check_dry_run, checked_whole
@@ -63,7 +61,6 @@ from kvorum.client.model import KeyValue
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.lease_ids import has_own_ttl
-from kvorum.storage.new_file import with_ending
 from kvorum.util.reporting import InvalidOption, Reporter, ToolError
 from kvorum.util.text import ends_in_separator, printable
 lazy from kvorum.bulk.planning.preview import Preview
@@ -156,8 +153,7 @@ class FileImport:
         self._reporter = reporter
         self._journal = journal
         self._warn = warn  # Unlike the reporter's warnings, these are JSON lines with -o json.
-        folder, name = os.path.split(source.path)
-        self._state_file = Path(folder, with_ending(name, SUFFIX))
+        self._state_file = state_file_of(source.path)
         self._skipped = Skipped()
         self._invalid = 0
         self._failures: list[Failure] = []  # the first of the invalid entries
@@ -291,6 +287,7 @@ class FileImport:
             total += 1
             deleted += entry.is_delete
         invalid, why_not_compared = self._invalid, ""
+        shortage, report = "", None
         try:
             if self._lookup_error:
                 raise self._lookup_error

@@ -9,6 +9,7 @@ change in one assignment, and the threads communicate only through ``SimpleQueue
 ``concurrent.futures``, that exception can leave a lock acquired, and the import never exits.
 """
 
+import os
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -28,7 +29,7 @@ from kvorum.client.errors import Conflict, Full, NotSignedIn, Refused, SettingsR
 from kvorum.client.sync.changesets import Changeset
 from kvorum.client.txn import delete, put
 from kvorum.storage.fs import OsFileSystem
-from kvorum.storage.new_file import written
+from kvorum.storage.new_file import with_ending, written
 from kvorum.util.reporting import Progress, ToolError
 
 # --- Saved position --------------------------------------------------------------------------
@@ -107,6 +108,11 @@ class ImportState(Struct, frozen=True, rename="camel"):
             self.changeset,
             max(self.saved_revision, saved_revision),
         )
+
+
+def state_file_of(path: Path) -> Path:
+    folder, name = os.path.split(path)
+    return Path(folder, with_ending(name, SUFFIX))
 
 
 def job_of(path: Path, *, prefix: str, form: str, cluster_id: str) -> Job:

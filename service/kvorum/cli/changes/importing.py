@@ -8,6 +8,7 @@ from kvorum.bulk.deploys.conflicts import MergeConflict
 from kvorum.bulk.formats.source import DoubledPrefix, Source, SourceOptions
 from kvorum.bulk.importing import FileImport, ImportOptions, ImportResult
 from kvorum.bulk.settings_types.validating import Validators
+from kvorum.bulk.writing.import_batches import state_file_of
 from kvorum.cli.changes.merges import (
     SettlingCommands,
     blocked_failure,
@@ -141,7 +142,9 @@ def _import_file(file: str, arguments: ImportArguments, console: Console) -> int
             raise CommandFailed(Exit.FAILED, str(error), hint=hint, command=command) from error
         except MergeConflict as error:
             has_written = run.journal.may_have_changed
-            commands = SettlingCommands(arguments, None if source.is_transient else file)
+            # Another import of the file would discard the state of an interrupted deploy.
+            can_import = not (source.is_transient or state_file_of(source.path).exists())
+            commands = SettlingCommands(arguments, file if can_import else None)
             raise conflict_failure(
                 error, commands, has_written=has_written, values=values
             ) from error

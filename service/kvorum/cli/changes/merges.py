@@ -20,7 +20,7 @@ class SettlingCommands(NamedTuple):
     """The commands that each change one key of a conflict, and show no value."""
 
     arguments: ImportArguments
-    file: str | None  # None if it cannot be read again
+    file: str | None  # None if the commands cannot import it
 
     def take_file(self, change: StoreChange) -> str:
         """Return the command that makes a stored key equal to the file."""

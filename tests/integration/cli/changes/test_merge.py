@@ -393,6 +393,18 @@ def test_a_switch_that_is_turned_off_after_an_interrupted_deploy_stays_off(team:
     assert team.stored == {"on": False}
 
 
+def test_the_advice_of_a_conflict_works_after_an_interrupted_deploy(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(reconciling, "CHANGES_MAX", 1)
+    file: Values = {"a": 1, "b": 1}
+    with before_write(3, kill), pytest.raises(Killed):
+        team.merge(file)
+    team.edit("b", 2)
+    team.paste(team.conflicts(file)["b"].replace("<VALUE>", "1"))
+    team.merge(file)
+
+
 def test_a_fix_follows_the_revert_of_an_interrupted_deploy(team: Team) -> None:
     team.merge({"pool": 10})
     with before_write(3, kill), pytest.raises(Killed):
