@@ -43,12 +43,10 @@ from kvorum.mvcc.commands import (
     SetPassword,
     SetUp,
 )
-from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import EVERYTHING, KeyRange, Status, single_key
 from kvorum.mvcc.users.auth import (
     FIXED_ROLES,
-    MONITOR,
     ROOT,
     AuthReason,
     AuthState,
@@ -268,8 +266,6 @@ class AuthAdmin:
         if is_enabling and context.has_open_peers:
             self.check(change)
             raise Conflict(_OPEN_PEERS)
-        if _grants_monitor(change):
-            await self._service.formats.require(TEAMS_LEVEL, f"the role {MONITOR}")
         *others, last = await self._expand(change)
         for other in others:
             await self._propose(other, self._context.new_request_id())
@@ -525,14 +521,6 @@ class AuthAdmin:
     async def _hash(self, password: str, characters_min: int) -> str:
         check_password(password, characters_min)
         return await self._context.passwords.hash(password)
-
-
-def _grants_monitor(change: Change) -> bool:
-    if isinstance(change, SetUp):
-        return any(map(_grants_monitor, change.users))
-    if isinstance(change, AddUser):
-        return MONITOR in change.roles
-    return isinstance(change, GrantRole) and change.role == MONITOR
 
 
 def _user_named(table: AuthState, name: str) -> User:

@@ -6,17 +6,13 @@ from pathlib import Path
 import pytest
 
 from kvorum.app.security import provide_users
-from kvorum.errors import Conflict
 from kvorum.etcd.gateway import EtcdHttp
 from kvorum.mvcc.commands import (
     Access,
-    AddUser,
-    GrantRole,
     Mode,
     Permission,
     SetMode,
     SetRetention,
-    SetUp,
 )
 from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.types import prefix_range
@@ -117,17 +113,6 @@ async def test_a_user_from_before_the_role_gets_it(users_directory: Path) -> Non
         await provide_users(node.member.auth, users_directory)
 
         assert roles_of_prometheus(node) == (MONITOR,)
-
-
-@in_virtual_time
-async def test_the_role_is_not_granted_while_a_leader_holds_its_level_back() -> None:
-    async with cluster_of(1, level_max=TEAMS_LEVEL - 1) as cluster:
-        node = cluster[await cluster.leader()]
-        with pytest.raises(Conflict, match="kvorum:monitor requires format level 12"):
-            await node.service.users.change(GrantRole("prometheus", MONITOR))
-        users = (AddUser("root", "hash", ("root",)), AddUser("prometheus", "hash", (MONITOR,)))
-        with pytest.raises(Conflict, match="kvorum:monitor requires format level 12"):
-            await node.service.users.change(SetUp(users, (), ()))
 
 
 @in_virtual_time
