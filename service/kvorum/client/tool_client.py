@@ -99,7 +99,7 @@ class ToolClient(Client):
         executor.limits = replace(executor.limits, unreached_s=unreached_s, one_round=one_round)
 
     @property
-    def executor(self) -> Executor:
+    def executor(self) -> ToolExecutor:
         return self._executor
 
     @property
