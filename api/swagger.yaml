@@ -204,6 +204,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -281,6 +291,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -364,6 +385,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -437,6 +468,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -503,6 +545,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -567,6 +619,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -632,6 +695,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -699,6 +772,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '202':
           $ref: '#/components/responses/Accepted'
         '400':
@@ -780,6 +864,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -822,6 +916,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -1114,6 +1219,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -1156,6 +1271,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -1862,7 +1988,7 @@ paths:
       - keys
       summary: Preview the revert of a changeset
       description: Returns a page of its keys, with what a revert would do now. It fails as the revert
-        would.
+        would, except that the first page has the applications' answers in `check`, even for a refusal.
       operationId: previewRevert
       parameters:
       - name: number
@@ -1908,6 +2034,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       responses:
         '200':
           description: A page of a revert, and the changeset that is reverted.
@@ -1956,9 +2092,10 @@ paths:
         and the same `X-Kvorum-Changeset` until the response has no `cursor`.
 
 
-        The first request fails unless the caller may read and write all of the changeset''s keys, and
-        the history has all of its changes. A changeset of several pages then stays available for an hour,
-        on every node. If too many reverts are unfinished, that request gets 429.'
+        The first request fails unless the caller may read and write all of the changeset''s keys, the
+        history has all of its changes, and no application rejects the whole revert. A changeset of several
+        pages then stays available for an hour, on every node. If too many reverts are unfinished, that
+        request gets 429.'
       operationId: revertChangeset
       parameters:
       - name: number
@@ -1987,6 +2124,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -2038,197 +2185,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
-        '400':
-          $ref: '#/components/responses/InvalidRequest'
-        '401':
-          $ref: '#/components/responses/Unauthenticated'
-        '403':
-          $ref: '#/components/responses/PermissionDenied'
-        '409':
-          $ref: '#/components/responses/Conflict'
-        '410':
-          $ref: '#/components/responses/Compacted'
-        '413':
-          $ref: '#/components/responses/TooLarge'
-        '422':
-          $ref: '#/components/responses/RequestIdReused'
-        '429':
-          $ref: '#/components/responses/Overloaded'
-        '500':
-          $ref: '#/components/responses/InternalError'
-        '503':
-          $ref: '#/components/responses/NoLeader'
-        '504':
-          $ref: '#/components/responses/OutcomeUnknown'
-        '507':
-          $ref: '#/components/responses/Full'
-  /changesets/{number}/take-back:
-    get:
-      tags:
-      - keys
-      summary: Preview the take-back of a changeset
-      description: Returns whether it has been taken back, or else whether it would be now.
-      operationId: previewTakeBack
-      parameters:
-      - name: number
-        in: path
-        required: true
-        description: The changeset.
-        example: '46'
-        schema:
-          type: string
-          pattern: ^[1-9][0-9]{0,18}$
-      - name: deployRevision
-        in: query
-        required: false
-        description: 'For a deploy: the revision at which it has last written its base.'
-        schema:
-          type: integer
-          maximum: 9223372036854775807
-          minimum: 0
-          default: 0
-          format: int64
-      - name: Idempotency-Key
-        in: header
-        required: false
-        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
-          an id that was already used is not applied again. Any node returns the first outcome instead,
-          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
-          A different request with that id gets 422.'
-        schema:
-          type: string
-          maxLength: 130
-          minLength: 1
-      responses:
-        '200':
-          description: What a take-back would decide now.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/TakeBackPreview'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                decision: {}
-        '400':
-          $ref: '#/components/responses/InvalidRequest'
-        '401':
-          $ref: '#/components/responses/Unauthenticated'
-        '403':
-          $ref: '#/components/responses/PermissionDenied'
-        '410':
-          $ref: '#/components/responses/Compacted'
-        '413':
-          $ref: '#/components/responses/TooLarge'
-        '429':
-          $ref: '#/components/responses/Overloaded'
-        '500':
-          $ref: '#/components/responses/InternalError'
-        '503':
-          $ref: '#/components/responses/NoLeader'
-    post:
-      tags:
-      - keys
-      summary: Take back a changeset that an application rejects
-      description: 'Call it once a verdict rejects settings that include your write. The node reverts
-        the changeset if that has caused the rejection, the application still rejects its settings, and
-        no later deploy of its keys has started. It keeps every key that was written since.
-
-
-        Permissions and pages are those of a revert. Send `X-Kvorum-Changeset` with the pages after the
-        first write, so that the take-back finishes. The node chooses its message.'
-      operationId: takeBackChangeset
-      parameters:
-      - name: number
-        in: path
-        required: true
-        description: The changeset.
-        example: '46'
-        schema:
-          type: string
-          pattern: ^[1-9][0-9]{0,18}$
-      - name: cursor
-        in: query
-        required: false
-        description: The `cursor` of the previous response.
-        schema:
-          type: string
-      - name: deployRevision
-        in: query
-        required: false
-        description: 'For a deploy: the revision at which it has last written its base.'
-        schema:
-          type: integer
-          maximum: 9223372036854775807
-          minimum: 0
-          default: 0
-          format: int64
-      - name: Idempotency-Key
-        in: header
-        required: false
-        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
-          an id that was already used is not applied again. Any node returns the first outcome instead,
-          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
-          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
-          A different request with that id gets 422.'
-        schema:
-          type: string
-          maxLength: 130
-          minLength: 1
-      - name: X-Kvorum-Changeset
-        in: header
-        required: false
-        description: '`0` starts a changeset. The `Kvorum-Changeset` of an earlier response continues
-          that one, or gets 409 if another user started it.'
-        schema:
-          type: string
-          pattern: ^[0-9]{1,18}$
-      - name: X-Kvorum-Message
-        in: header
-        required: false
-        description: 'The message of the changeset that this write starts: up to 256 bytes of text, as
-          percent-encoded UTF-8. A write that continues a changeset keeps its message.'
-        schema:
-          type: string
-      responses:
-        '200':
-          description: A page of a take-back. If that is declined, the page is empty and has no `cursor`.
-          content:
-            application/json:
-              schema:
-                $ref: '#/components/schemas/TakeBackAnswer'
-              example:
-                isLeader: true
-                leaderId: Node-1
-                requestId: 2a599fd1f6949ec5-1
-                changeset: 46
-                message: deploy 1a2b
-                timeMs: 1795444269000
-                author: user
-                user: ann
-                keys: 1200
-                items:
-                - key: colour
-                  action: restore
-                unchanged: 0
-                changed: 512
-                revision: 42
-                decision: {}
-          headers:
-            Idempotent-Replayed:
-              description: Present if this is the outcome of an earlier attempt with the same `Idempotency-Key`.
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
               schema:
                 type: string
-              example: 'true'
-            Kvorum-Changeset:
-              description: The changeset that the write is in. Present if the request named a changeset
-                or a message, and the write changed a key.
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
               schema:
-                type: integer
-                format: int64
-              example: 46
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -2364,14 +2331,172 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+  /checks:
+    post:
+      tags:
+      - mirrors
+      summary: Check a change without writing it
+      description: 'Asks the running applications that mirror the keys, as a write does. You need permission
+        to read and write the keys. Use it for a dry run, or for a change of several batches, which you
+        then send with `X-Kvorum-Check: skip`.'
+      operationId: checkChange
+      parameters:
+      - name: Idempotency-Key
+        in: header
+        required: false
+        description: 'The request id: 1 to 128 visible ASCII characters, quoted or bare. A write with
+          an id that was already used is not applied again. Any node returns the first outcome instead,
+          for as long as outcomes are kept (OUTCOMES_COUNT_MAX, OUTCOMES_AGE_S_MAX). That response has
+          `Idempotent-Replayed: true`, unless the node accepted the retry before it learned of the outcome.
+          A different request with that id gets 422.'
+        schema:
+          type: string
+          maxLength: 130
+          minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
+      requestBody:
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/CheckBody'
+            example:
+              operations:
+              - put:
+                  key: shop/rate
+                  value: 50
+        required: true
+      responses:
+        '200':
+          description: The result of asking the running applications about a change.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/CheckReport'
+              example:
+                state: accepted
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '415':
+          $ref: '#/components/responses/UnsupportedMediaType'
+        '422':
+          $ref: '#/components/responses/SettingsRejected'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
+  /mirrors:
+    get:
+      tags:
+      - mirrors
+      summary: List the running mirrors, or wait until they have a change
+      description: Returns the instances whose prefix overlaps `key` or `prefix`, or else all, as far
+        as you have access to it. After a write, pass its `revision` and `followers`, and ask again while
+        `isWaiting` is true. The node waits 5 s for an instance that is silent. It waits for those that
+        are working until none has finished for 35 s.
+      operationId: listMirrors
+      parameters:
+      - name: key
+        in: query
+        required: false
+        description: Select only this key.
+        schema:
+          type: string
+          minLength: 1
+      - name: prefix
+        in: query
+        required: false
+        description: Select keys with this prefix, or all if empty.
+        example: config/
+        schema:
+          type: string
+      - name: revision
+        in: query
+        required: false
+        description: The revision of your write. By default, the newest settings count.
+        schema:
+          type: integer
+          maximum: 9223372036854775807
+          minimum: 0
+          default: 0
+          format: int64
+      - name: wait
+        in: query
+        required: false
+        description: Wait up to this many seconds, while an instance is on its way.
+        schema:
+          type: number
+          maximum: 50
+          minimum: 0
+          default: 0
+          format: double
+      - name: followers
+        in: query
+        required: false
+        description: List only the mirrors of the writes with these `Kvorum-Followers`, joined by commas.
+        schema:
+          type: string
+          default: ''
+      - name: brief
+        in: query
+        required: false
+        description: Name only five instances of each group, and none that is in force.
+        allowEmptyValue: true
+        schema:
+          type: boolean
+          default: false
+      responses:
+        '200':
+          description: The running mirrors of some keys, and how far they are.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Mirrors'
+              example:
+                rollout: complete
+                groups:
+                - prefix: text
+                  name: text
+                  kind: checking
+                  counts: {}
+        '400':
+          $ref: '#/components/responses/InvalidRequest'
+        '401':
+          $ref: '#/components/responses/Unauthenticated'
+        '403':
+          $ref: '#/components/responses/PermissionDenied'
+        '413':
+          $ref: '#/components/responses/TooLarge'
+        '429':
+          $ref: '#/components/responses/Overloaded'
+        '500':
+          $ref: '#/components/responses/InternalError'
+        '503':
+          $ref: '#/components/responses/NoLeader'
   /verdicts:
     get:
       tags:
-      - keys
-      summary: List the applications' verdicts on their settings
+      - mirrors
+      summary: List the applications' stored verdicts on their settings
       description: Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may
         read the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached
-        it. Until then, `isConnected` shows whether the application is running.
+        it. One instance gives it for all, so prefer `GET /mirrors`.
       operationId: listVerdicts
       parameters:
       - name: key
@@ -2414,12 +2539,17 @@ paths:
       - name: X-Kvorum-Connections
         in: header
         required: false
-        description: Send `true` to get `isConnected`, for which all members are asked.
+        description: Has no effect. A node of 0.17.0 needs it to set `isConnected`.
         schema:
-          type: string
+          type:
+          - 'null'
+          - string
+          enum:
+          - 'true'
+          - null
       responses:
         '200':
-          description: The verdicts of the running releases of applications.
+          description: The verdicts of the applications that mirror the selected keys.
           content:
             application/json:
               schema:
@@ -2476,6 +2606,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -2534,6 +2674,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -2581,6 +2732,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -2648,6 +2809,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -2807,7 +2979,7 @@ paths:
       - name: X-Kvorum-Verdict-Key
         in: header
         required: false
-        description: A mirror sends the percent-encoded key of its verdict. Writers wait for that verdict
+        description: A mirror sends the percent-encoded key of its verdict. Its release counts as running
           while the watch is open. It is ignored unless you may write that key.
         schema:
           type: string
@@ -2929,6 +3101,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -2970,6 +3152,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -4061,6 +4254,16 @@ paths:
           type: string
           maxLength: 130
           minLength: 1
+      - name: X-Kvorum-Check
+        in: header
+        required: false
+        description: '`skip` writes without asking the applications that mirror the keys. `wait` allows
+          a check that has started 90 s instead of 2 s.'
+        schema:
+          type: string
+          enum:
+          - skip
+          - wait
       - name: X-Kvorum-Changeset
         in: header
         required: false
@@ -4101,6 +4304,17 @@ paths:
                 type: integer
                 format: int64
               example: 46
+            Kvorum-Check:
+              description: The `CheckState` of the write. Present if a mirror follows its keys, or the
+                request had X-Kvorum-Check. A write that an application refuses gets 422 instead.
+              schema:
+                type: string
+              example: accepted
+            Kvorum-Followers:
+              description: Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.
+              schema:
+                type: string
+              example: 1f0c6a93be,8d27e4c051
         '400':
           $ref: '#/components/responses/InvalidRequest'
         '401':
@@ -7332,6 +7546,52 @@ components:
       - lease
       - token
       - preview
+    ApplicationResult:
+      title: ApplicationResult
+      description: What one release of an application says about a change, as far as the writer may read
+        it.
+      type: object
+      properties:
+        state:
+          $ref: '#/components/schemas/CheckState'
+        name:
+          description: Such as `shop v42`, or else `an application`.
+          type: string
+        prefix:
+          $ref: '#/components/schemas/ApplicationResultPrefix'
+          description: The prefix that it mirrors.
+        host:
+          $ref: '#/components/schemas/ApplicationResultHost'
+          description: The host of the instance that has answered.
+        problems:
+          $ref: '#/components/schemas/ApplicationResultProblems'
+          description: The invalid fields.
+        warnings:
+          $ref: '#/components/schemas/ApplicationResultWarnings'
+          description: The written keys without effect.
+      required:
+      - state
+      - name
+    ApplicationResultHost:
+      description: The host of the instance that has answered.
+      type: string
+      default: ''
+    ApplicationResultPrefix:
+      description: The prefix that it mirrors.
+      type: string
+      default: ''
+    ApplicationResultProblems:
+      description: The invalid fields.
+      type: array
+      items:
+        $ref: '#/components/schemas/Remark'
+      default: []
+    ApplicationResultWarnings:
+      description: The written keys without effect.
+      type: array
+      items:
+        $ref: '#/components/schemas/Remark'
+      default: []
     BatchBody:
       title: BatchBody
       description: Writes to apply atomically. The body may have twice VALUE_BYTES_MAX bytes plus 1 MiB.
@@ -7576,6 +7836,65 @@ components:
       - retainedPrefixes
       - items
       - oldestAgeMs
+    CheckBody:
+      title: CheckBody
+      description: Writes to ask the applications about, as in a batch. The body may have 8 MiB.
+      type: object
+      properties:
+        operations:
+          description: The last operation on a key counts.
+          maxItems: 50000
+          type: array
+          items:
+            $ref: '#/components/schemas/WriteOperation'
+      required:
+      - operations
+      additionalProperties: false
+    CheckReport:
+      title: CheckReport
+      description: The result of asking the running applications about a change.
+      type: object
+      properties:
+        state:
+          $ref: '#/components/schemas/CheckState'
+        applications:
+          $ref: '#/components/schemas/CheckReportApplications'
+        followers:
+          $ref: '#/components/schemas/CheckReportFollowers'
+          description: For `GET /mirrors`. Empty if no mirror follows these keys.
+        message:
+          $ref: '#/components/schemas/CheckReportMessage'
+          description: 'If refused: who rejects the change, and why.'
+      required:
+      - state
+    CheckReportApplications:
+      type: array
+      items:
+        $ref: '#/components/schemas/ApplicationResult'
+      default: []
+    CheckReportFollowers:
+      description: For `GET /mirrors`. Empty if no mirror follows these keys.
+      type: string
+      default: ''
+    CheckReportMessage:
+      description: 'If refused: who rejects the change, and why.'
+      type: string
+      default: ''
+    CheckState:
+      title: CheckState
+      description: 'What the check of a change has found. If applications differ, the first that applies
+        counts.
+
+
+        `refused`: it turns valid settings invalid. `invalid`: the settings are invalid with and without
+        it. `unchecked`: an application has not answered in time, or cannot check. `accepted`: the settings
+        are valid with it. `skipped`: no application was asked.'
+      enum:
+      - accepted
+      - invalid
+      - refused
+      - skipped
+      - unchecked
     ClaimItem:
       title: ClaimItem
       description: A holder, waiter, leader or candidate.
@@ -8529,6 +8848,19 @@ components:
       - id
       - ttlSeconds
       - revision
+    GroupKind:
+      title: GroupKind
+      description: 'What the instances of a group can do.
+
+
+        `checking` ones can refuse a write, and `plain` ones cannot. A release is `unasked` if it has
+        no instances, but runs or may run: its client or its node is older than 0.18.0, or its streams
+        were rejected. It has `ended` if it has accepted the awaited write, and no longer runs.'
+      enum:
+      - checking
+      - ended
+      - plain
+      - unasked
     HeldQueue:
       title: HeldQueue
       description: A lock, semaphore or election, with its holders and its first waiters, in order.
@@ -8917,6 +9249,70 @@ components:
       - name
       - version
       - links
+    Instance:
+      title: Instance
+      description: One running mirror. It reports its host, process and file itself.
+      type: object
+      properties:
+        state:
+          $ref: '#/components/schemas/InstanceState'
+        revision:
+          description: The revision of the settings in force, or 0.
+          type: integer
+          format: int64
+        user:
+          type: string
+        host:
+          type: string
+        pid:
+          type: integer
+          format: int64
+        file:
+          $ref: '#/components/schemas/InstanceFile'
+          description: The file of a `kvorum mirror`.
+        problem:
+          $ref: '#/components/schemas/InstanceProblem'
+          description: 'If it is stuck: the reason.'
+        sinceMs:
+          $ref: '#/components/schemas/InstanceSinceMs'
+          description: 'If it is stuck or stale: since when, in Unix milliseconds.'
+      required:
+      - state
+      - revision
+      - user
+      - host
+      - pid
+    InstanceFile:
+      description: The file of a `kvorum mirror`.
+      type: string
+      default: ''
+    InstanceProblem:
+      description: 'If it is stuck: the reason.'
+      type: string
+      default: ''
+    InstanceSinceMs:
+      description: 'If it is stuck or stale: since when, in Unix milliseconds.'
+      type: integer
+      default: 0
+      format: int64
+    InstanceState:
+      title: InstanceState
+      description: 'How far an instance is with the settings.
+
+
+        It has them if it is `inForce`. It is on its way if it is `pending` or `working`. It has reported
+        why it is stuck with `rejects`, `cannotCheck`, `cannotWrite` or `reloadFails`. It is stale if
+        it is `silent`, or has `noAccess` any more.'
+      enum:
+      - cannotCheck
+      - cannotWrite
+      - inForce
+      - noAccess
+      - pending
+      - rejects
+      - reloadFails
+      - silent
+      - working
     KeepAliveAnswer:
       title: KeepAliveAnswer
       description: The lease was renewed.
@@ -10700,6 +11096,106 @@ components:
       - isJoint
       - margin
       - members
+    MirrorGroup:
+      title: MirrorGroup
+      description: 'The instances of one release and type of an application, or the plain mirrors of one
+        user.
+
+
+        A caller who may not read the whole prefix gets only `prefix`, `kind`, `counts`, a neutral `name`,
+        and the problems and warnings of the keys that it may read.'
+      type: object
+      properties:
+        prefix:
+          type: string
+        name:
+          description: Such as `shop v42`.
+          type: string
+        kind:
+          $ref: '#/components/schemas/GroupKind'
+        counts:
+          description: The instances in each state.
+          type: object
+          propertyNames:
+            $ref: '#/components/schemas/InstanceState'
+          additionalProperties:
+            type: integer
+            format: int64
+        instances:
+          $ref: '#/components/schemas/MirrorGroupInstances'
+        application:
+          $ref: '#/components/schemas/MirrorGroupApplication'
+        release:
+          $ref: '#/components/schemas/MirrorGroupRelease'
+        type:
+          $ref: '#/components/schemas/MirrorGroupType'
+        problems:
+          $ref: '#/components/schemas/MirrorGroupProblems'
+          description: 'If an instance rejects: why.'
+        warnings:
+          $ref: '#/components/schemas/MirrorGroupWarnings'
+          description: Some keys that have no effect.
+      required:
+      - prefix
+      - name
+      - kind
+      - counts
+    MirrorGroupApplication:
+      type: string
+      default: ''
+    MirrorGroupInstances:
+      type: array
+      items:
+        $ref: '#/components/schemas/Instance'
+      default: []
+    MirrorGroupProblems:
+      description: 'If an instance rejects: why.'
+      type: array
+      items:
+        $ref: '#/components/schemas/RejectedKey'
+      default: []
+    MirrorGroupRelease:
+      type: string
+      default: ''
+    MirrorGroupType:
+      type: string
+      default: ''
+    MirrorGroupWarnings:
+      description: Some keys that have no effect.
+      type: array
+      items:
+        $ref: '#/components/schemas/Remark'
+      default: []
+    Mirrors:
+      title: Mirrors
+      description: The running mirrors of some keys, and how far they are.
+      type: object
+      properties:
+        rollout:
+          $ref: '#/components/schemas/Rollout'
+        groups:
+          type: array
+          items:
+            $ref: '#/components/schemas/MirrorGroup'
+        silentMembers:
+          $ref: '#/components/schemas/MirrorsSilentMembers'
+          description: The members that have not listed their instances.
+        isWaiting:
+          $ref: '#/components/schemas/MirrorsIsWaiting'
+          description: Whether an instance is still worth waiting for. If so, ask again.
+      required:
+      - rollout
+      - groups
+    MirrorsIsWaiting:
+      description: Whether an instance is still worth waiting for. If so, ask again.
+      type: boolean
+      default: false
+    MirrorsSilentMembers:
+      description: The members that have not listed their instances.
+      type: array
+      items:
+        type: string
+      default: []
     ModeBody:
       title: ModeBody
       description: An authentication mode.
@@ -11227,6 +11723,8 @@ components:
           examples:
           - not-found
           type: string
+        check:
+          $ref: '#/components/schemas/CheckReport'
         lastContactMs:
           description: 'Stale reads: milliseconds since this node last heard from a leader. 0 on the leader,
             and null if there has been no contact since the node started.'
@@ -11631,6 +12129,27 @@ components:
       - createRevision
       - modRevision
       - version
+    RejectedKey:
+      title: RejectedKey
+      description: Why stored settings are rejected.
+      type: object
+      properties:
+        key:
+          description: The invalid key, or the prefix if no single key is.
+          type: string
+        text:
+          type: string
+        changeset:
+          $ref: '#/components/schemas/RejectedKeyChangeset'
+          description: The change that has caused it. 0 if unknown.
+      required:
+      - key
+      - text
+    RejectedKeyChangeset:
+      description: The change that has caused it. 0 if unknown.
+      type: integer
+      default: 0
+      format: int64
     ReleaseAnswer:
       title: ReleaseAnswer
       description: The lease is no longer a holder, lock waiter or candidate.
@@ -11978,6 +12497,8 @@ components:
           examples:
           - '52.'
           type: string
+        check:
+          $ref: '#/components/schemas/CheckReport'
       required:
       - isLeader
       - leaderId
@@ -12210,6 +12731,18 @@ components:
       - leaderId
       - requestId
       - roles
+    Rollout:
+      title: Rollout
+      description: 'Whether the settings have reached the instances.
+
+
+        They are `rejected` if a checking instance rejects them. They are `incomplete` if an instance
+        is stuck or working, if a checking one is pending or silent, or if a release has ended. Otherwise
+        they are `complete`, although plain instances may be silent, and any may have lost its access.'
+      enum:
+      - complete
+      - incomplete
+      - rejected
     RoomBody:
       title: RoomBody
       description: Transactions that a client plans to send, one after the other.
@@ -12519,181 +13052,6 @@ components:
       - oldValue
       - newValue
       additionalProperties: false
-    TakeBackDecision:
-      title: TakeBackDecision
-      description: Whether a changeset is taken back. Once a step has written, all fields are empty.
-      type: object
-      properties:
-        declined:
-          $ref: '#/components/schemas/TakeBackDecisionDeclined'
-          description: 'Why the changeset stays: no application rejects its keys now, another write may
-            be the cause, or a later deploy of its keys has started.'
-        rejections:
-          $ref: '#/components/schemas/TakeBackDecisionRejections'
-          description: The rejections that the changeset has caused.
-        takenBackBy:
-          $ref: '#/components/schemas/TakeBackDecisionTakenBackBy'
-          description: The changeset of an earlier take-back of it, or 0.
-      required: []
-    TakeBackDecisionDeclined:
-      description: 'Why the changeset stays: no application rejects its keys now, another write may be
-        the cause, or a later deploy of its keys has started.'
-      anyOf:
-      - enum:
-        - laterDeploy
-        - notRejected
-        - otherCause
-      - type: 'null'
-      default: null
-    TakeBackDecisionRejections:
-      description: The rejections that the changeset has caused.
-      type: array
-      items:
-        $ref: '#/components/schemas/Verdict'
-      default: []
-    TakeBackDecisionTakenBackBy:
-      description: The changeset of an earlier take-back of it, or 0.
-      type: integer
-      default: 0
-      format: int64
-    TakeBackPreview:
-      title: TakeBackPreview
-      description: What a take-back would decide now.
-      type: object
-      properties:
-        isLeader:
-          description: Whether the responding node is the leader.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader, or empty if none is known.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
-            of a retry.
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
-        decision:
-          $ref: '#/components/schemas/TakeBackDecision'
-      required:
-      - isLeader
-      - leaderId
-      - requestId
-      - decision
-    TakeBackAnswer:
-      title: TakeBackAnswer
-      description: A page of a take-back. If that is declined, the page is empty and has no `cursor`.
-      type: object
-      properties:
-        isLeader:
-          description: Whether the responding node is the leader.
-          type: boolean
-        leaderId:
-          description: SELF_ID of the leader, or empty if none is known.
-          examples:
-          - Node-1
-          type: string
-        requestId:
-          description: Id of this request. Look it up at `/command/{id}`, or use it as the `Idempotency-Key`
-            of a retry.
-          examples:
-          - 2a599fd1f6949ec5-1
-          type: string
-        changeset:
-          description: The changeset that is reverted.
-          examples:
-          - 46
-          type: integer
-          format: int64
-        message:
-          description: The message of the changeset, if it has one.
-          examples:
-          - deploy 1a2b
-          anyOf:
-          - type: string
-          - type: 'null'
-        timeMs:
-          description: Unix time of the change in milliseconds, by its leader's clock. Null if the change
-            is older than the history, or was made below format level 10.
-          examples:
-          - 1795444269000
-          anyOf:
-          - type: integer
-            format: int64
-          - type: 'null'
-        author:
-          description: '`user`, `admin` (a node''s admin socket), `anonymous`, or `expiry` (of a lease
-            or a TTL). Null if `timeMs` is.'
-          examples:
-          - user
-          anyOf:
-          - type: string
-          - type: 'null'
-        user:
-          description: The name of the user, if `author` is `user`.
-          examples:
-          - ann
-          anyOf:
-          - type: string
-          - type: 'null'
-        keys:
-          description: The number of keys in the whole changeset.
-          examples:
-          - 1200
-          type: integer
-          format: int64
-        items:
-          type: array
-          items:
-            $ref: '#/components/schemas/RevertedKey'
-        unchanged:
-          description: The keys of this page that need no revert.
-          examples:
-          - 0
-          type: integer
-          format: int64
-        changed:
-          description: The keys that this request has written.
-          examples:
-          - 512
-          type: integer
-          format: int64
-        revision:
-          description: Store revision that the write created or the read observed.
-          examples:
-          - 42
-          type: integer
-          format: int64
-        cursor:
-          description: Start of the next page, if any.
-          examples:
-          - 0.6b
-          type: string
-        revertCursor:
-          description: 'In a preview: the `cursor` for the first POST. The revert then keeps every key
-            that is written after the preview.'
-          examples:
-          - '52.'
-          type: string
-        decision:
-          $ref: '#/components/schemas/TakeBackDecision'
-      required:
-      - isLeader
-      - leaderId
-      - requestId
-      - changeset
-      - message
-      - timeMs
-      - author
-      - user
-      - keys
-      - items
-      - unchanged
-      - changed
-      - revision
-      - decision
     TokenBody:
       title: TokenBody
       description: A new API token. `user` defaults to the caller.
@@ -13273,7 +13631,7 @@ components:
       default: ''
     VerdictsAnswer:
       title: VerdictsAnswer
-      description: The verdicts of the running releases of applications.
+      description: The verdicts of the applications that mirror the selected keys.
       type: object
       properties:
         isLeader:
@@ -13886,6 +14244,21 @@ components:
             error: A different request has used this Idempotency-Key.
             isLeader: true
             leaderId: Node-1
+    SettingsRejected:
+      description: A running application rejects the change; see `check`.
+      content:
+        application/problem+json:
+          schema:
+            $ref: '#/components/schemas/Problem'
+          example:
+            type: urn:kvorum:problem:settings-rejected
+            title: Settings rejected
+            status: 422
+            detail: A running application rejects the change; see `check`.
+            instance: /key/colour
+            error: A running application rejects the change; see `check`.
+            isLeader: true
+            leaderId: Node-1
     Overloaded:
       description: The node has reached a limit. It is safe to retry.
       content:
@@ -14045,6 +14418,8 @@ tags:
   description: Read and write keys.
 - name: watch
   description: Stream changes to keys.
+- name: mirrors
+  description: Ask running applications about a change, and see where it is in force.
 - name: leases
   description: Delete keys automatically when their owner stops renewing a lease.
 - name: locks
@@ -14147,6 +14522,9 @@ tags:
     Try another node. |
 
     | 422 | `urn:kvorum:problem:request-id-reused` | A different request has used this Idempotency-Key.
+    |
+
+    | 422 | `urn:kvorum:problem:settings-rejected` | A running application rejects the change; see `check`.
     |
 
     | 429 | `urn:kvorum:problem:overloaded` | The node has reached a limit. It is safe to retry. |

@@ -39,7 +39,8 @@ from kvorum.net.http2.calls import (
 )
 from kvorum.net.shared_limits import PEER
 from kvorum.net.tls.peer_certificate import PeerCertificate
-from kvorum.node.api import Authenticator, Caller, KvService, MemberView
+from kvorum.node.api import Authenticator, Caller, CheckedOutcome, KvService, MemberView
+from kvorum.schemas.checks import STATE_HEADER
 from kvorum.util.futures import drop_traceback
 
 # --- Handlers -------------------------------------------------------------------------------------
@@ -112,6 +113,12 @@ class CallWaiter[Result](ABC):
     @abstractmethod
     def set_result(self, result: Result) -> None: ...
 
+    def _accept(self, result: Result) -> None:
+        """Mark the waiter as done. The response to a write will name the result of its check."""
+        self._is_done = True
+        if isinstance(result, CheckedOutcome):
+            self._call.set_trailers(((STATE_HEADER.lower(), result.check.state.value),))
+
     def set_exception(self, error: Exception) -> None:
         self._is_done = True
         failed = failure(error)
@@ -143,7 +150,7 @@ class Reply[Result](CallWaiter[Result]):
         self._encode = encode
 
     def set_result(self, result: Result) -> None:
-        self._is_done = True
+        self._accept(result)
         try:
             response = self._encode(result)
         except Exception as error:  # noqa: BLE001 - reported to the client

@@ -34,7 +34,7 @@ from kvorum.mvcc.types import Exceeded, Outcome
 from kvorum.mvcc.types import Status as WriteStatus
 from kvorum.mvcc.users.auth import AuthReason
 from kvorum.net.http2.calls import CallFailed, Status
-from kvorum.node.api import KvService
+from kvorum.node.api import KvService, SettingsRejected
 
 _PREFIX = "etcdserver: "
 
@@ -169,7 +169,8 @@ def failure_of(error: KvorumError) -> CallFailed:
     if isinstance(error, Conflict):
         return CallFailed(Status.FAILED_PRECONDITION, f"{_PREFIX}{error}")
     status = Status.INVALID_ARGUMENT if isinstance(error, InvalidRequest) else Status.INTERNAL
-    return CallFailed(status, f"{_PREFIX}{error}")
+    text = error.report.message if isinstance(error, SettingsRejected) else error
+    return CallFailed(status, f"{_PREFIX}{text}")
 
 
 _RECONNECT_DELAY_S: Final = 0.5

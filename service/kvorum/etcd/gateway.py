@@ -52,7 +52,7 @@ from kvorum.net.asgi import (
     metrics_response,
     on_start,
 )
-from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from kvorum.net.http2.calls import CallFailed, Handlers, Metadata, Status
 from kvorum.net.http2.server import format_peer
 from kvorum.net.http2.server_calls import read_timeout
 from kvorum.net.tls.peer_certificate import certificate_in
@@ -163,6 +163,7 @@ class JsonUnaryCall(JsonCall):
     def __init__(self, path: str, scope: HTTPScope, memory: GatewayMemory) -> None:
         super().__init__(path, scope)
         self.memory = memory
+        self.headers: tuple[tuple[bytes, bytes], ...] = ()
         self._held_bytes = 0
         self._on_end: list[Callable[[], object]] = []
         self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
@@ -182,6 +183,9 @@ class JsonUnaryCall(JsonCall):
             if self.result.cancelled():
                 for ended in callbacks:
                     ended()
+
+    def set_trailers(self, metadata: Metadata) -> None:
+        self.headers = tuple((name.encode(), value.encode()) for name, value in metadata)
 
     def respond(self, message: bytes) -> None:
         if not self.result.done():
@@ -520,7 +524,8 @@ class Gateway:
             request = next(requests_in(method.request, body))  # later objects are ignored
             async with _deadline(call):
                 encoded = await self._call(call, request, receive)
-            response = EncodedResponse(200, await to_json(method.response, encoded))
+            text = await to_json(method.response, encoded)
+            response = EncodedResponse(200, text, headers=call.headers)
         except CallFailed as failure:
             drop_traceback(failure)
             response = error_response(failure)

@@ -48,6 +48,7 @@ from kvorum.mvcc.types import CommandRejected, Outcome, Record, Status
 from kvorum.mvcc.users.auth import OPERATOR
 from kvorum.net.http2.calls import Handlers, UnaryCall, UnaryHandler
 from kvorum.node.api import (
+    CHECK_MODE,
     Action,
     KeyQuery,
     KvService,
@@ -55,8 +56,10 @@ from kvorum.node.api import (
     ReadResult,
     Transaction,
     WriteRequest,
+    check_mode,
     revision_before,
 )
+from kvorum.schemas.checks import CHECK_HEADER
 
 # --- Local evaluation -----------------------------------------------------------------------------
 
@@ -103,6 +106,7 @@ class SharedState(NamedTuple):
 # --- Request execution ----------------------------------------------------------------------------
 
 _READ_ATTEMPTS: Final = 3
+_CHECK: Final = CHECK_HEADER.lower()
 _KEY_NOT_FOUND: Final = Status.KEY_NOT_FOUND  # a global is faster to look up than an enum member
 
 
@@ -242,7 +246,12 @@ class KeyRequests:
 
     def _write(self, call: UnaryCall, write: WriteRequest, waiter: CallWaiter[Outcome]) -> None:
         """Submit a write, which is dropped if the client leaves while it is queued."""
-        self._node.submit(write, waiter)
+        mode = call.metadata.get(_CHECK)
+        if mode is None:
+            self._node.submit(write, waiter)
+        else:
+            with CHECK_MODE.set(check_mode(mode)):
+                self._node.submit(write, waiter)
         call.on_end(waiter.cancel)
 
     def conditional_put(

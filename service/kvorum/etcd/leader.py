@@ -27,6 +27,7 @@ from kvorum.net.http2.calls import (
     Call,
     CallFailed,
     Handlers,
+    Metadata,
     ResponseMemory,
     Status,
     StreamCall,
@@ -309,6 +310,9 @@ class _RetryingCall(CallWrapper[UnaryCall]):
     @property
     def memory(self) -> ResponseMemory:
         return self._call.memory
+
+    def set_trailers(self, metadata: Metadata) -> None:
+        self._call.set_trailers(metadata)
 
     def fail(self, status: Status, text: str) -> None:
         if text == _NO_LEADER:

@@ -26,6 +26,7 @@ from kvorum.etcd.maintenance import STORAGE_VERSION, VERSION
 from kvorum.net.http2.calls import (
     CallFailed,
     Handlers,
+    Metadata,
     ResponseMemory,
     Status,
     StreamCall,
@@ -186,6 +187,9 @@ class _CountedCall(CallWrapper[UnaryCall]):
     @property
     def memory(self) -> ResponseMemory:
         return self._call.memory
+
+    def set_trailers(self, metadata: Metadata) -> None:
+        self._call.set_trailers(metadata)
 
     def respond(self, message: bytes) -> None:
         counts = self._counts

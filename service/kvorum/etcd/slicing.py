@@ -251,7 +251,7 @@ class Then[Result](CallWaiter[Result]):
         self._context = copy_context()
 
     def set_result(self, result: Result) -> None:
-        self._is_done = True
+        self._accept(result)
         self._context.run(self._continue, result)
 
     def _continue(self, result: Result) -> None:

@@ -14,6 +14,7 @@ from kvorum.net.http2.calls import (
     Call,
     CallFailed,
     Handlers,
+    Metadata,
     ResponseMemory,
     Status,
     StreamCall,
@@ -129,6 +130,9 @@ class _TracedCall(CallWrapper[UnaryCall]):
     @property
     def memory(self) -> ResponseMemory:
         return self._call.memory
+
+    def set_trailers(self, metadata: Metadata) -> None:
+        self._call.set_trailers(metadata)
 
     def respond(self, message: bytes) -> None:
         self._span.end(Status.OK)

@@ -39,7 +39,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.history.ended_leases import EndedLeases
 from kvorum.mvcc.keys.etcd_txn import RELATIONS, Decision
 from kvorum.mvcc.keys.json_compare import differ_trivially, json_equal, json_less
-from kvorum.mvcc.keys.store import Store
+from kvorum.mvcc.keys.store import Store, StoreReads
 from kvorum.mvcc.leases.live_leases import Leases, attach_key
 from kvorum.mvcc.requests.outcomes import Outcomes
 from kvorum.mvcc.space.quota import Quota
@@ -85,7 +85,7 @@ _VERSION: Final = Field.VERSION
 _CREATE_REVISION: Final = Field.CREATE_REVISION
 
 
-def all_hold(store: Store, compares: Iterable[Compare]) -> bool | None:
+def all_hold(store: StoreReads, compares: Iterable[Compare]) -> bool | None:
     """Return whether all of a transaction's comparisons hold, stopping at the first failure.
 
     Return None if evaluating them exceeds the work limits.
@@ -109,7 +109,7 @@ class _Comparing:
 
     __slots__ = ("_bytes_left", "_keys_left", "_store")
 
-    def __init__(self, store: Store) -> None:
+    def __init__(self, store: StoreReads) -> None:
         self._store = store
         self._keys_left = store.thresholds.compared_keys_max
         self._bytes_left = COMPARED_BYTES_MAX
@@ -472,6 +472,19 @@ _ZERO: Final = Record(b"0", 0, 0, 0)
 _INTEGER: Final = re.compile(rb"\s*(-?[0-9]+)\s*")
 
 
+def sum_of(record: Record | None, by: int) -> int:
+    """Return the value of a counter after an increment. Raises ``CommandRejected``."""
+    record = record or _ZERO
+    integer = None if record.content_type else _INTEGER.fullmatch(record.value)
+    if integer is None:
+        raise CommandRejected(Status.CONFLICT, NOT_AN_INTEGER_MESSAGE)
+    old = int(integer[1][: _COUNTER_CHARACTERS_MAX + 1])  # Longer ones are out of range too.
+    new = old + by
+    if min(old, new) < COUNTER_MIN or max(old, new) > COUNTER_MAX:
+        raise CommandRejected(Status.CONFLICT, OVERFLOW_MESSAGE)
+    return new
+
+
 class Execution:
     """Executes deduplicated commands on keys and leases."""
 
@@ -566,13 +579,7 @@ class Execution:
         ttl_ms = command.ttl_ms if isinstance(command, IncrementWithTtl) else 0
         if ttl_ms and record.lease and self._leases.get(record.lease, time_ms) is None:
             record = _ZERO
-        integer = None if record.content_type else _INTEGER.fullmatch(record.value)
-        if integer is None:
-            return self._outcome(command, Status.CONFLICT, NOT_AN_INTEGER_MESSAGE, time_ms)
-        old = int(integer[1][: _COUNTER_CHARACTERS_MAX + 1])  # Longer ones are out of range too.
-        new = old + command.by
-        if min(old, new) < COUNTER_MIN or max(old, new) > COUNTER_MAX:
-            return self._outcome(command, Status.CONFLICT, OVERFLOW_MESSAGE, time_ms)
+        new = sum_of(record, command.by)
         if ttl_ms and not record.lease:
             put = Put(command.request_id, command.key, b"%d" % new, ttl_ms=ttl_ms)
             return self._put(put, time_ms, Incremented(new))

@@ -11,8 +11,6 @@ event loop.
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from msgspec.structs import replace
-
 from kvorum.mvcc.commands import (
     DELETE_KEYS_MAX,
     Access,
@@ -91,6 +89,14 @@ class Permissions:
         """
         return True
 
+    def allows(self, _access: Access, _keys: KeyRange) -> bool:
+        """Return whether :meth:`check_keys` would pass. This never raises or audits."""
+        return True
+
+    def allows_some(self, _keys: KeyRange) -> bool:
+        """Return whether any key of a range may be read or written. Nothing is audited."""
+        return True
+
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         """Require ``access`` to every key of a lease, which is None if it does not exist."""
 
@@ -154,24 +160,6 @@ class TxnReadPermissions(Permissions):
         for keys in self._keys:
             self._permissions.check_keys(Access.READ, keys)
         self._permissions.check_command(command)
-
-    def may_read(self, keys: KeyRange) -> bool:
-        return self._permissions.may_read(keys)
-
-
-class NodeComparePermissions(Permissions):
-    """Permissions that skip the first ``count`` comparisons of a ``Txn``, which are the node's."""
-
-    __slots__ = ("_count", "_permissions")
-
-    def __init__(self, permissions: Permissions, count: int) -> None:
-        super().__init__(permissions.prefix, permissions.user, permissions.via)
-        self._permissions = permissions
-        self._count = count
-
-    def check_command(self, command: Command) -> None:
-        assert isinstance(command, Txn), "only a transaction has comparisons"
-        self._permissions.check_command(replace(command, compares=command.compares[self._count :]))
 
     def may_read(self, keys: KeyRange) -> bool:
         return self._permissions.may_read(keys)

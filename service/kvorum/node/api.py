@@ -53,6 +53,10 @@ from kvorum.node.kv.watches.feed import (
 )
 from kvorum.node.kv.watches.watch import Watch
 from kvorum.node.kv.writes import TTL_MS_MAX, WriteRequest, overlap
+from kvorum.node.mirrors.checks import CHECK_MODE, check_mode
+from kvorum.node.mirrors.instances import HeldInstance
+from kvorum.node.mirrors.listing import MirrorsQuery
+from kvorum.node.mirrors.results import CheckedOutcome, SettingsRejected
 from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX, RANGE_SLICE_KEYS, TXN_OPS_MAX
 from kvorum.node.service import KvService
 from kvorum.node.status.load.types import Operation, Served

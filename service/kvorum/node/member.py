@@ -27,6 +27,7 @@ from kvorum.node.kv.wiring import Kv
 from kvorum.node.limits.admission import WriteAdmission
 from kvorum.node.limits.limit_monitor import LimitMonitor
 from kvorum.node.limits.memory import MemoryGuard
+from kvorum.node.mirrors.notes import NOTE_START as MIRRORS_NOTE_START
 from kvorum.node.options import NodeOptions
 from kvorum.node.ports import (
     Clock,
@@ -114,7 +115,7 @@ class Member:
         )
         self.service = self.auth.anonymous
         # A revocation must end a watch before the watch delivers the events that follow it.
-        driver.applier.add_listeners(users.revocations, kv.hub)
+        driver.applier.add_listeners(users.revocations, kv.hub, kv.mirrors)
         self.restrictions.when_changed(self._on_restrictions_changed)
         self.integrity.recall()
 
@@ -135,6 +136,7 @@ class Member:
         """Fail all pending requests and watches, and reject new ones."""
         self.driver.fail_pending_requests()
         self.kv.hub.close()
+        self.kv.mirrors.stop()
 
     async def hand_over(self) -> None:
         """Transfer leadership before stopping, if this node leads. Give up after two attempts."""
@@ -155,6 +157,7 @@ class Member:
         elif not self.status.readiness.is_stopping:
             self.driver.reopen()
             self.kv.hub.reopen()
+            self.kv.mirrors.instances.resume()
 
     # --- Events from the driver --------------------------------------------------------
 
@@ -186,7 +189,10 @@ class Member:
         self.integrity.state_check.on_state_hash(message)
 
     def on_status_note(self, message: StatusNote) -> None:
-        self.status.reports.on_status_note(message)
+        if message.report.startswith(MIRRORS_NOTE_START):
+            self.kv.mirrors.exchange.on_status_note(message)
+        else:
+            self.status.reports.on_status_note(message)
 
     def on_memory_damaged(self, damage: StateDamaged) -> None:
         on_memory_damaged(self.context, damage)

@@ -1,13 +1,13 @@
 """``KvService``, the interface of a node to its REST and gRPC front ends."""
 
 from asyncio import Future
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 
-from kvorum.errors import Conflict, KvorumError, NoLeader, PermissionDenied
+from kvorum.errors import Conflict, KvorumError, NoLeader
 from kvorum.mvcc.commands import Access
-from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome, single_key
+from kvorum.mvcc.types import EVERYTHING, KeyRange, Outcome
 from kvorum.mvcc.users.auth import BACKUP, MONITOR, OPERATOR, ROOT
 from kvorum.node.access import UNRESTRICTED, Need, Permissions, holder_of
 from kvorum.node.auth.admin import AuthAdmin
@@ -22,11 +22,9 @@ from kvorum.node.kv.locks import LockService
 from kvorum.node.kv.quotas import QuotaAdmin
 from kvorum.node.kv.retention import RetentionAdmin
 from kvorum.node.kv.reverts import Reverts
-from kvorum.node.kv.take_backs import TakeBacks
-from kvorum.node.kv.verdicts import find_verdicts
 from kvorum.node.kv.wiring import Kv
 from kvorum.node.kv.writes import ReadWriteService
-from kvorum.node.status.mirrors import ConnectedMirrors
+from kvorum.node.mirrors.service import MirrorService
 from kvorum.node.status.overview import Overviews
 from kvorum.node.status.views import (
     ClusterInfo,
@@ -44,7 +42,6 @@ from kvorum.node.types import Action, member_change
 from kvorum.raft.membership import Change, Remove
 from kvorum.raft.types import NodeId
 from kvorum.schemas.load_report import ClusterLoad
-from kvorum.schemas.verdicts import Verdict
 from kvorum.util.compiling import mypyc_attr
 
 
@@ -85,6 +82,7 @@ class KvService(ReadWriteService):
         self._admin = users.admin
         self._lock_queues = kv.lock_queues
         self._held_changesets = kv.held_changesets
+        self._mirrors = kv.mirrors
         self.expires_in_s = 0
         """The seconds until the caller's credential expires if it should be warned, or else 0."""
         self.cluster_uid = bootstrap.cluster_uid
@@ -124,8 +122,10 @@ class KvService(ReadWriteService):
         return Reverts(self._context, self._permissions, self, self._held_changesets)
 
     @property
-    def take_backs(self) -> TakeBacks:
-        return TakeBacks(self._context, self._permissions, self, self._held_changesets)
+    def mirrors(self) -> MirrorService:
+        return MirrorService(
+            self._context, self._mirrors, self._permissions, self.catch_up, self.check_age
+        )
 
     @property
     def overviews(self) -> Overviews:
@@ -214,36 +214,6 @@ class KvService(ReadWriteService):
         if self._auditor is not None:
             self._auditor.record_read("changes", (EVERYTHING,))
         return frames
-
-    async def verdicts(
-        self, keys: KeyRange, *, stale: bool = False, connections: bool = False
-    ) -> list[Verdict]:
-        """Return the applications' verdicts on a range, as far as the caller may read it.
-
-        With ``connections``, the peers are asked which mirrors are connected to them.
-        """
-        mirrors = ConnectedMirrors()
-        if connections:
-            mirrors = await self._status.reports.connected_mirrors()
-        if stale:
-            self.check_age()
-        else:
-            await self.catch_up()
-        may_read = self._permissions.may_read
-        verdicts = await find_verdicts(self._machine, keys, may_read, mirrors.has)
-        self._restrictions.check()
-        return verdicts
-
-    def connect_mirror(self, verdict_key: bytes) -> Callable[[], None]:
-        """Count the caller as a connected mirror, until it calls the returned function.
-
-        A caller that may not write the verdict is not counted, because writers would wait in vain.
-        """
-        try:
-            self._permissions.check_keys(Access.WRITE, single_key(verdict_key))
-        except PermissionDenied:
-            return lambda: None
-        return self._status.reports.own.mirrors.add(verdict_key)
 
     # --- Membership --------------------------------------------------------------------
 

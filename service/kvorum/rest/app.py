@@ -31,6 +31,7 @@ from kvorum.rest.controllers import (
     leases,
     locks,
     maintenance,
+    mirrors,
     quotas,
     retention,
     site,
@@ -41,6 +42,7 @@ from kvorum.rest.errors import METHOD_NOT_ALLOWED, UNKNOWN_ROUTE, RequestFailed
 from kvorum.rest.framework import (
     Request,
     Response,
+    provide_check_option,
     provide_kv,
     provide_label,
     provide_request_id,
@@ -171,6 +173,8 @@ def create_api() -> Litestar:
             key_history.HistoryController,
             changesets.ChangesetController,
             usage.UsageController,
+            mirrors.MirrorController,
+            mirrors.InstanceController,
             keys.TxnController,
             watch.WatchController,
             leases.LeaseController,
@@ -193,6 +197,7 @@ def create_api() -> Litestar:
         dependencies={
             "kv": Provide(provide_kv),
             "request_id": Provide(provide_request_id),
+            "check_option": Provide(provide_check_option),
             "label": Provide(provide_label),
         },
         before_request=before_request,

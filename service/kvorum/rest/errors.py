@@ -18,9 +18,12 @@ from kvorum.mvcc.types import Outcome, Repeated, Status
 from kvorum.mvcc.users.auth import AuthReason
 from kvorum.net.asgi import CLOSE, PROBLEM_TYPE, EncodedResponse, Headers, encode_json
 from kvorum.node.api import (
+    CheckedOutcome,
     Leadership,
+    SettingsRejected,
 )
 from kvorum.rest.schemas import Position, Problem
+from kvorum.schemas.checks import FOLLOWERS_HEADER, STATE_HEADER, CheckReport
 
 _log = logging.getLogger("kvorum.rest")
 
@@ -112,6 +115,9 @@ REQUEST_ID_REUSED = _define(
     "A different request has used this Idempotency-Key.",
     "Request ID reused",
 )
+SETTINGS_REJECTED = _define(
+    422, "settings-rejected", "A running application rejects the change; see `check`."
+)
 OVERLOADED = _define(429, "overloaded", "The node has reached a limit. It is safe to retry.")
 INTERNAL = _define(500, "internal-error", "An unexpected error occurred; see the node's log.")
 UNKNOWN_CODING = _define(501, "unknown-transfer-coding", "The Transfer-Encoding is not supported.")
@@ -153,6 +159,7 @@ _BY_EXCEPTION: Final[Mapping[type, ProblemType]] = {
     errors.Compacted: COMPACTED,
     errors.AttemptTooOld: ATTEMPT_TOO_OLD,
     errors.RequestIdReused: REQUEST_ID_REUSED,
+    SettingsRejected: SETTINGS_REJECTED,
     errors.TooLarge: TOO_LARGE,
     errors.Overloaded: OVERLOADED,
     errors.Rejected: REJECTED,
@@ -179,6 +186,8 @@ _NOT_FOUND: Final = frozenset(
 )
 RETRY_SOON: Final[Headers] = ((b"retry-after", b"1"),)
 _REPLAYED: Final[Headers] = ((b"idempotent-replayed", b"true"),)
+_CHECK_STATE: Final = STATE_HEADER.lower().encode()
+_FOLLOWERS: Final = FOLLOWERS_HEADER.lower().encode()
 _UNEXPECTED: Final = (
     "an unexpected error occurred; see this node's log. A write may or may not have been applied"
 )
@@ -244,11 +253,8 @@ def _translate(error: Exception) -> RequestFailed:
         return RequestFailed(INTERNAL, detail, summary=_UNEXPECTED)
     if isinstance(error, OutcomeUnknown):
         return _outcome_unknown(error)
-    if isinstance(error, errors.Compacted):
-        return RequestFailed(COMPACTED, str(error), oldest_revision=error.oldest_revision)
-    if isinstance(error, errors.UserChangeRefused):
-        reason = "not-found" if error.reason in _NOT_FOUND else "conflict"
-        return RequestFailed(USER_CHANGE_REJECTED, str(error), reason=reason)
+    if isinstance(error, SettingsRejected):
+        return RequestFailed(SETTINGS_REJECTED, error.report.message, check=error.report)
     if isinstance(error, errors.Rejected):
         headers.append((b"retry-after", b"%d" % max(1, math.ceil(error.retry_after_s))))
         if problem_type is REJECTED:  # A load balancer picks another node only on reconnection.
@@ -261,7 +267,15 @@ def _translate(error: Exception) -> RequestFailed:
         headers += RETRY_SOON
     elif isinstance(error, errors.Unauthenticated):
         headers.append((b"www-authenticate", b"Bearer"))
-    return RequestFailed(problem_type, str(error), tuple(headers))
+    return RequestFailed(problem_type, str(error), tuple(headers), **_fields_of(error))
+
+
+def _fields_of(error: Exception) -> dict[str, Any]:
+    if isinstance(error, errors.Compacted):
+        return {"oldest_revision": error.oldest_revision}
+    if isinstance(error, errors.UserChangeRefused):
+        return {"reason": "not-found" if error.reason in _NOT_FOUND else "conflict"}
+    return {}
 
 
 def _outcome_unknown(error: OutcomeUnknown) -> RequestFailed:
@@ -287,11 +301,20 @@ def command_location(request_id: str) -> str:
 
 
 def replay_headers(outcome: Outcome) -> Headers:
-    """Return the headers that say whether a write is a replay, and which changeset it is in."""
-    headers = _REPLAYED if type(outcome) is Repeated else ()
+    """Return the headers that say whether a write is a replay, its check and its changeset."""
+    if isinstance(outcome, CheckedOutcome):
+        headers = (*(_REPLAYED if outcome.is_repeated else ()), *check_headers(outcome.check))
+    else:
+        headers = _REPLAYED if type(outcome) is Repeated else ()
     if outcome.changeset:
         return (*headers, (b"kvorum-changeset", b"%d" % outcome.changeset))
     return headers
+
+
+def check_headers(check: CheckReport) -> Headers:
+    """Return the headers with the result of a write's check, and the mirrors of its keys."""
+    state = (_CHECK_STATE, check.state.encode())
+    return (state, (_FOLLOWERS, check.followers.encode())) if check.followers else (state,)
 
 
 def command_error(

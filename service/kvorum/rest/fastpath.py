@@ -2,8 +2,8 @@
 
 It serves ``/key/{key}``, ``GET /keys``, ``/txn`` and ``/batch`` without an HTTP parser or an ASGI
 scope, and nearly always without a task. Writes to leases and locks run their controller's handler
-in a task. The calls that a client joins into one request pass through it one by one
-(:mod:`kvorum.rest.joined`).
+in a task. The answers and reports of mirrors are passed on at once. The calls that a client joins
+into one request pass through it one by one (:mod:`kvorum.rest.joined`).
 
 1. :class:`RequestParser` matches the request line with a regular expression. Clients repeat their
    headers, so a header block is validated once and then looked up as a whole.
@@ -42,6 +42,7 @@ from kvorum.net.asgi import (
 from kvorum.net.forwarding import RAW_FORWARDING_HEADERS
 from kvorum.node.api import (
     ATTEMPT,
+    CHECK_MODE,
     Authenticator,
     Caller,
     KeyQuery,
@@ -55,11 +56,12 @@ from kvorum.node.api import (
     Transaction,
     is_cheap_branch,
 )
-from kvorum.rest.controllers import leases, locks
+from kvorum.rest.controllers import leases, locks, mirrors
 from kvorum.rest.errors import ErrorContext, problem_response
 from kvorum.rest.headers import (
     AFTER_INDEX,
     CHANGESET,
+    CHECK,
     CLUSTER,
     EXPECTED_CLUSTER,
     EXPIRES_IN,
@@ -67,6 +69,7 @@ from kvorum.rest.headers import (
     check_json_type,
     is_raw,
     parse_after_index,
+    parse_check,
     parse_idempotency_key,
     parse_label,
     parse_media_type,
@@ -106,6 +109,7 @@ from kvorum.rest.types import (
     TxnRequest,
 )
 from kvorum.rest.urls import KEY_ROUTE, Query, check_length, percent_decode
+from kvorum.schemas.checks import CheckMode
 from kvorum.schemas.joined import JOINED_BYTES_MAX, JOINED_ROUTE, REQUEST_BYTES_MAX
 from kvorum.telemetry.spans import RequestSpans, Span
 from kvorum.util.compiling import mypyc_attr
@@ -124,7 +128,8 @@ _KEY_LINE: Final = re.compile(
     rb"(?:\?([\w.~!$&'()*+,;=:@/?%-]*))? HTTP/1\.1\r\n"
 )
 _OTHER_LINE: Final = re.compile(
-    rb"(?:POST (/txn|/batch|/joined)|GET /keys(?:\?([\w.~!$&'()*+,;=:@/?%-]*))?) HTTP/1\.1\r\n"
+    rb"(?:POST (/txn|/batch|/joined|/mirrors/answers|/mirrors/reports)"
+    rb"|GET /keys(?:\?([\w.~!$&'()*+,;=:@/?%-]*))?) HTTP/1\.1\r\n"
 )
 _COORDINATION_LINE: Final = re.compile(
     rb"(POST|DELETE) (?:/leases(?:/([\w.-]+)(/keepalive)?)?"
@@ -268,6 +273,7 @@ class RequestParser:
             head.unknown_host,
             values.get(CHANGESET),
             values.get(MESSAGE),
+            values.get(CHECK),
             not RAW_FORWARDING_HEADERS.isdisjoint(values),
         )
         # A token may be cached, but a password would stay in memory for as long as the node runs.
@@ -437,6 +443,7 @@ class FastRequest(ABC):
 
     __slots__ = (
         "_after_index",
+        "_check_mode",
         "_future",
         "_is_cancelled",
         "_is_retryable",
@@ -463,6 +470,8 @@ class FastRequest(ABC):
         self._is_retryable = bool(key)
         after_index = parsed.head.after_index
         self._after_index = parse_after_index(after_index) if after_index else None
+        check = parsed.head.check
+        self._check_mode: CheckMode | None = None if check is None else parse_check(check)
         self.may_wait = False  # If so, its duration is not accounted as server time.
         self.result: Any = None
         self.error: Exception | None = None
@@ -484,12 +493,15 @@ class FastRequest(ABC):
         token = None
         if self._is_retryable and self._after_index is not None:
             token = ATTEMPT.set((self.request_id, self._after_index))
+        mode_token = None if self._check_mode is None else CHECK_MODE.set(self._check_mode)
         try:
             self._submit(kv)
         except Exception as error:  # noqa: BLE001 - every error becomes a problem document
             self.set_exception(error)
         if token is not None:
             ATTEMPT.reset(token)
+        if mode_token is not None:
+            CHECK_MODE.reset(mode_token)
 
     def done(self) -> bool:
         """Return whether the request has completed or has been cancelled."""
@@ -592,6 +604,11 @@ class _Write(FastRequest):
         command = command_for(self.request_id, self._write)
         kv.submit(command, self, may_repeat=self._is_retryable, label=self._label)
 
+    def waits_for_check(self, kv: KvService) -> bool:
+        if self._check_mode == "skip" or not kv.is_followed(self._write.key):
+            return False
+        return self._check_mode is not None or kv.waits_for_check(command_for("", self._write))
+
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
         if type(outcome) is not Outcome or outcome.changeset or write.previous or write.conditions:
@@ -685,6 +702,26 @@ class _Handled(FastRequest):
         return Operation(f"{method} {route}", path_of(method, route, b""), keys, None)
 
 
+class _FromInstance(FastRequest):
+    """An answer or a report of a running mirror."""
+
+    __slots__ = ("_message",)
+
+    def __init__(self, parsed: ParsedRequest) -> None:
+        super().__init__(parsed)
+        self._message = mirrors.parse_message(parsed.route, parsed.body)
+
+    def _submit(self, kv: KvService) -> None:
+        self.set_result(mirrors.deliver(kv, self._message))
+
+    def response(self) -> EncodedResponse:
+        response: EncodedResponse = self.result
+        return response
+
+    def operation(self) -> Operation:
+        return Operation(f"POST {self.route}", Path.LOCAL, None, None)
+
+
 class _Joined(FastRequest):
     """The outer request of joined calls, which are traced and accounted in its place."""
 
@@ -743,6 +780,8 @@ def prepare_request(parsed: ParsedRequest, options: RestOptions) -> FastRequest 
 def _prepare_other_write(parsed: ParsedRequest, options: RestOptions) -> FastRequest | None:
     if parsed.route in ("/txn", "/batch"):
         return _prepare_txn(parsed, options)
+    if parsed.route.startswith("/mirrors/"):
+        return _FromInstance(parsed)
     find_handler = _lease_handler if parsed.route.startswith("/leases") else _queue_handler
     handler = find_handler(parsed, options.value_bytes_max)
     return None if handler is None else _Handled(parsed, handler)
@@ -904,12 +943,15 @@ class FastPath:
         """Start a joined call, or return False to decline it. ``kv`` skips its admission.
 
         It must be small and about one key. A write must have a small response too, so it cannot
-        have the query that asks for the previous value.
+        have the query that asks for the previous value. It must not wait for a check, which would
+        delay the other calls.
         """
         parsed = self._parser.parse(data) if len(data) <= REQUEST_BYTES_MAX else None
         if parsed is None or not parsed.key or parsed.head.authorization:
             return False
         if (parsed.query and parsed.method != "GET") or (request := self._prepare(parsed)) is None:
+            return False
+        if isinstance(request, _Write) and request.waits_for_check(self._auth.internal):
             return False
         if kv is None:
             kv = self._auth.cached_service(call.caller)

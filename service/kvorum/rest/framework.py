@@ -36,16 +36,18 @@ from kvorum.net.asgi import (
     cancel_on_disconnect,
     encode_json,
 )
-from kvorum.node.api import ATTEMPT, KvService
+from kvorum.node.api import ATTEMPT, CHECK_MODE, KvService
 from kvorum.rest.headers import (
     AFTER_INDEX,
     CHANGESET,
+    CHECK,
     MESSAGE,
     REVISION_MAX,
     check_encoding,
     check_json_type,
     is_raw,
     parse_after_index,
+    parse_check,
     parse_content_length,
     parse_idempotency_key,
     parse_label,
@@ -56,9 +58,12 @@ from kvorum.rest.ranges import PREVIEW_MAX
 from kvorum.rest.schemas import RequestBody
 from kvorum.rest.types import RestOptions, Selection
 from kvorum.rest.urls import Query, check_length, excerpt, percent_decode, select
+from kvorum.schemas.checks import CHECK_HEADER
 
 ANY_QUERY: Mapping[str, Any] = {"ignores_unknown_parameters": True}
 """The ``opt`` of routes to which probes, scrapers and browsers add their own parameters."""
+OWN_BODY: Mapping[str, Any] = {"reads_own_body": True}
+"""The ``opt`` of routes outside the OpenAPI document, which call :meth:`Request.read_bytes`."""
 
 
 # --- Requests --------------------------------------------------------------------------
@@ -134,12 +139,16 @@ class Request(litestar.Request[Any, Any, Any]):
         if is_json:
             check_json_type(header(b"content-type"))
             bytes_max = declared.body_type.bytes_max(bytes_max)
-        check_encoding(header(b"transfer-encoding"), header(b"content-encoding"))
-        length = parse_content_length(header(b"content-length"))
-        body = self._data = await backend.bodies.read(self.receive, length, bytes_max)
+        body = self._data = await self.read_bytes(bytes_max)
         if is_json and (body or not declared.is_body_optional):
             self._data = decode_body(body, declared.body_type)
         return body
+
+    async def read_bytes(self, bytes_max: int) -> bytes:
+        """Read the body as it is. Raises ``TooLarge`` if it has more than ``bytes_max``."""
+        check_encoding(self.header(b"transfer-encoding"), self.header(b"content-encoding"))
+        length = parse_content_length(self.header(b"content-length"))
+        return await self.backend.bodies.read(self.receive, length, bytes_max)
 
     async def json(self) -> Any:
         """Return the decoded request body. Litestar always calls :meth:`body` first."""
@@ -194,6 +203,8 @@ async def reject_undeclared_body(request: Request) -> None:
     """
     length = parse_content_length(request.header(b"content-length"))
     may_have_body = length or request.header(b"transfer-encoding")
+    if request.route_handler.opt.get("reads_own_body"):
+        return
     if may_have_body and declarations(request.route_handler).body_type is None:
         with suppress(TooLarge):
             if await request.backend.bodies.read(request.receive, length, 2) in EMPTY_BODIES:
@@ -410,6 +421,15 @@ _Message = Annotated[
         "percent-encoded UTF-8. A write that continues a changeset keeps its message.",
     ),
 ]
+_Check = Annotated[
+    str | None,
+    in_header(
+        CHECK_HEADER,
+        "`skip` writes without asking the applications that mirror the keys. `wait` allows a check "
+        "that has started 90 s instead of 2 s.",
+        enum=["skip", "wait"],
+    ),
+]
 
 
 # --- Dependencies ----------------------------------------------------------------------
@@ -421,6 +441,8 @@ RequestId = NamedDependency[str]
 """The client's Idempotency-Key, or a generated id."""
 WriteLabel = NamedDependency[Label | None]
 """The changeset and the message in a write's headers, if it has either."""
+CheckOption = NamedDependency[None]
+"""Makes the request's X-Kvorum-Check header apply to it. ``WriteLabel`` includes this."""
 
 
 async def provide_kv(request: Request) -> KvService:
@@ -440,9 +462,18 @@ async def provide_request_id(
     return context.request_id
 
 
-async def provide_label(
+async def provide_check_option(
     request: Request,
     request_id: RequestId,  # noqa: ARG001 - It continues the chain.
+    check_header: _Check = None,  # noqa: ARG001 - declared for OpenAPI
+) -> None:
+    value = request.raw_headers.get(CHECK)
+    CHECK_MODE.set(None if value is None else parse_check(value))
+
+
+async def provide_label(
+    request: Request,
+    check_option: CheckOption,  # noqa: ARG001 - It continues the chain.
     changeset_header: _Changeset = None,  # noqa: ARG001 - declared for OpenAPI
     message_header: _Message = None,  # noqa: ARG001 - likewise
 ) -> Label | None:

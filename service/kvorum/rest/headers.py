@@ -8,7 +8,9 @@ from urllib.parse import unquote_to_bytes
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.commands import Compare, Field, Relation
 from kvorum.mvcc.types import Label
+from kvorum.node.api import check_mode
 from kvorum.rest.errors import UNKNOWN_CODING, UNSUPPORTED_MEDIA_TYPE, RequestFailed
+from kvorum.schemas.checks import CHECK_HEADER, CheckMode
 from kvorum.util.text import check_message
 
 REVISION_MAX = (1 << 63) - 1
@@ -25,6 +27,8 @@ CHANGESET: Final = b"x-kvorum-changeset"
 """The request header with the changeset that a write continues, or 0 if it starts one."""
 MESSAGE: Final = b"x-kvorum-message"
 """The request header with the message of a changeset, as percent-encoded UTF-8."""
+CHECK: Final = CHECK_HEADER.lower().encode()
+"""The request header that skips the check of a write, or lets it wait longer."""
 
 _LIST_MARK = re.compile(rb'\\.|"|,', re.DOTALL)
 _SF_STRING = re.compile(rb'"((?:[\x20-\x21\x23-\x5b\x5d-\x7e]|\\["\\])*)"')
@@ -39,6 +43,11 @@ _FORMS = (b"application/x-www-form-urlencoded", b"multipart/form-data")
 _LIST_HEADERS = frozenset(
     b"accept accept-encoding if-match if-none-match prefer transfer-encoding".split()
 )
+
+
+def parse_check(value: bytes) -> CheckMode:
+    """Parse ``X-Kvorum-Check``. Raises ``InvalidRequest``."""
+    return check_mode(value.decode("latin-1"))
 
 
 def combine_repeated(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:

@@ -12,12 +12,14 @@ from kvorum.rest.types import TxnRequest
 from kvorum.rest.urls import Query, select
 from kvorum.schemas.lock_keys import QueueName
 
-STREAMS: Final = frozenset({"/watch", "/elections/{name}/observe", "/snapshot", "/changes"})
+STREAMS: Final = frozenset(
+    {"/watch", "/elections/{name}/observe", "/snapshot", "/changes", "/mirrors/stream"}
+)
 """The routes that are accounted chunk by chunk."""
 SITE_FILES: Final = ("/console", "/swagger")
 """The routes of kvorum's own pages. Their size and duration are not up to the client."""
-WAITING: Final = ("/locks/", "/elections/", "/cluster/")
-"""The routes whose duration is not server time, because they wait for a lock or for members."""
+WAITING: Final = ("/locks/", "/elections/", "/cluster/", "/mirrors", "/checks")
+"""The routes whose duration is not server time, because they wait for others, as for a lock."""
 _RESULTS: Final = frozenset({404, 409, 412})
 """The statuses of missing keys and failed conditions, which are not errors."""
 _SELECTORS: Final = ("key", "prefix", "start", "end")

@@ -39,6 +39,7 @@ from kvorum.rest.errors import (
 from kvorum.rest.framework import declarations
 from kvorum.rest.schemas import AcceptedResponse, Problem, RequestBody
 from kvorum.rest.urls import SELECT_ALL
+from kvorum.schemas.checks import FOLLOWERS_HEADER, STATE_HEADER
 from kvorum.version import VERSION
 
 type Json = dict[str, Any]
@@ -74,6 +75,7 @@ An operation lists one problem type for each status; these are all of them:
 _TAGS = {
     "keys": "Read and write keys.",
     "watch": "Stream changes to keys.",
+    "mirrors": "Ask running applications about a change, and see where it is in force.",
     "leases": "Delete keys automatically when their owner stops renewing a lease.",
     "locks": "Fair distributed locks with fencing tokens.",
     "elections": "Leader election.",
@@ -119,7 +121,8 @@ def write_route(*types: ProblemType, may_defer: bool = False) -> Json:
 
 def changeset_route(*types: ProblemType, may_defer: bool = False) -> Json:
     """Return :func:`write_route` for a write that can be part of a changeset."""
-    return write_route(*types, may_defer=may_defer) | {"response_headers": [REPLAYED, CHANGESET]}
+    headers = [REPLAYED, CHANGESET, CHECK_STATE, FOLLOWERS]
+    return write_route(*types, may_defer=may_defer) | {"response_headers": headers}
 
 
 def header(name: str, description: str, example: str | int) -> ResponseHeader:
@@ -149,6 +152,17 @@ CHANGESET = header(
     "The changeset that the write is in. Present if the request named a changeset or a message, "
     "and the write changed a key.",
     46,
+)
+CHECK_STATE = header(
+    STATE_HEADER,
+    "The `CheckState` of the write. Present if a mirror follows its keys, or the request had "
+    "X-Kvorum-Check. A write that an application refuses gets 422 instead.",
+    "accepted",
+)
+FOLLOWERS = header(
+    FOLLOWERS_HEADER,
+    "Present if a mirror follows the keys. Pass it to `GET /mirrors` as `followers`.",
+    "1f0c6a93be,8d27e4c051",
 )
 REPLAYED = header(
     "Idempotent-Replayed",

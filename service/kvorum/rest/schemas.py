@@ -10,6 +10,7 @@ from typing import Annotated, Any, ClassVar, TypedDict
 from msgspec import UNSET, Meta, Raw, Struct, UnsetType, field
 
 from kvorum.node.api import RANGE_KEYS_MAX, TXN_OPS_MAX, KvService
+from kvorum.schemas.checks import CheckReport
 
 ENVELOPE_BYTES_MAX = 4096
 """The allowance for names, braces and white space around the values in a body."""
@@ -188,6 +189,7 @@ class Problem(Model, frozen=True, kw_only=True):
             "not-found",
         ),
     ] = UNSET
+    check: CheckReport | UnsetType = UNSET
     last_contact_ms: LastContactMs | UnsetType = UNSET
     behind_ms: BehindMs | UnsetType = UNSET
     applied_index: AppliedIndex | UnsetType = UNSET

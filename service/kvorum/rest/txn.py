@@ -77,6 +77,17 @@ def parse_batch(body: schemas.BatchBody, options: RestOptions) -> tuple[WriteOp,
     return tuple([op for op in ops if not isinstance(op, Get)])  # The schema has no get.
 
 
+def parse_checked(
+    operations: Sequence[schemas.WriteOperation], options: RestOptions, first: int
+) -> list[WriteOp]:
+    """Convert some operations of ``POST /checks``, which start at position ``first``."""
+    ops = [
+        _plain_put(operation, options) or _operation(operation, f"operations[{number}]", options)
+        for number, operation in enumerate(operations, first)
+    ]
+    return [op for op in ops if not isinstance(op, Get)]  # The schema has no get.
+
+
 def _select_fields(fields: schemas.KeySelector, path: str, key_bytes_max: int) -> Selection:
     """Return the keys that a JSON object selects."""
     key, prefix, start, end = fields.key, fields.prefix, fields.start, fields.end

@@ -41,6 +41,7 @@ class ParsedHead(Struct, frozen=True, gc=False):
     unknown_host: bytes = b""
     changeset: bytes | None = None
     message: bytes | None = None
+    check: bytes | None = None
     is_forwarded: bool = False
 
 

@@ -182,8 +182,8 @@ class RejectedKey(Struct, frozen=True, rename="camel"):
 class MirrorGroup(Struct, frozen=True, rename="camel"):
     """The instances of one release and type of an application, or the plain mirrors of one user.
 
-    A caller who may not read the whole prefix gets only `prefix`, `kind`, `counts` and a neutral
-    `name`.
+    A caller who may not read the whole prefix gets only `prefix`, `kind`, `counts`, a neutral
+    `name`, and the problems and warnings of the keys that it may read.
     """
 
     prefix: str

@@ -21,28 +21,17 @@ from kvorum.util.text import ELLIPSIS, printable
 RECORDS = "_mirrors/"
 COPY = "copy/"
 VERDICT = "verdict/"
+FILE_RELEASE = "mirror"
+"""The release in the record of every ``kvorum mirror``, whose application is its user."""
 CONNECTED_WAIT_S = 90
 """The longest that a writer waits for the verdict of a mirror that is connected."""
 VERDICT_KEY_HEADER = "X-Kvorum-Verdict-Key"
 CONNECTIONS_HEADER = "X-Kvorum-Connections"
-"""These two are headers because a node of 0.16.0 rejects unknown query parameters."""
 
 _RECORD_KEY = re.compile(f"{RECORDS}[^@]*@[^/]+/({COPY}|{VERDICT}).+/", re.DOTALL)
 _VERDICT_KEY = re.compile(f"{RECORDS}([^@]*)@([^/]+)/{VERDICT}([^/]+)/(?:@([^/]+)/)?")
 _TEXT_CHARACTERS_MAX = 300
-_TAKE_BACK = "take back {}, which an application rejects"
-_TAKE_BACK_PATTERN = re.compile(_TAKE_BACK.format("([0-9]+)"))
-
-
-def take_back_message(changeset: int) -> str:
-    """Return the message with which the CLI and the console revert a rejected changeset."""
-    return _TAKE_BACK.format(changeset)
-
-
-def taken_back_by(message: str | None) -> int:
-    """Return the changeset that a take-back's message names, or 0 for any other message."""
-    match = _TAKE_BACK_PATTERN.fullmatch(message or "")
-    return int(match[1]) if match else 0
+_KEY_CHARACTERS_MAX = 1024
 
 
 class Remark(Struct, frozen=True):
@@ -51,13 +40,17 @@ class Remark(Struct, frozen=True):
     key: str
     text: str
 
-    def for_display(self) -> Remark:
-        """Escape control characters, and cut a long text in the middle, to keep the reason."""
-        text = printable(self.text)
+    def shortened(self) -> Remark:
+        """Cut a long key, and a long text in the middle, to keep the reason."""
+        text = self.text
         if len(text) > _TEXT_CHARACTERS_MAX:
             half = _TEXT_CHARACTERS_MAX // 2
             text = f"{text[: half - 1]}{ELLIPSIS}{text[-half:]}"
-        return Remark(printable(self.key), text)
+        return Remark(self.key[:_KEY_CHARACTERS_MAX], text)
+
+    def for_display(self) -> Remark:
+        """Escape control characters, and shorten the result."""
+        return Remark(printable(self.key), printable(self.text)).shortened()
 
 
 class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):

@@ -113,9 +113,13 @@ class Retention(Workload):
         elif kind == 1:
             await self._change(ForgetKey("", self._key()))
         elif kind == 2:
-            await self.write(lambda service, id_: service.compact_shared(id_, self._revision))
+            await self.write(self._compact_shared)
         else:
             await self.write(lambda service, id_: service.compact(id_, self._revision))
+
+    async def _compact_shared(self, service: KvService, request_id: str) -> Outcome:
+        await service.formats.require(TEAMS_LEVEL, "a shared compaction")
+        return await service.compact_shared(request_id, self._revision)
 
     async def _put(self) -> None:
         key, value, ttl_ms = self._key(), self._value(), self.random.choice((0, 0, 0, 1000))

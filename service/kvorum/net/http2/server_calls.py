@@ -327,7 +327,7 @@ class ServerCall(Stream[ServerHost]):
 class UnaryServerCall(ServerCall):
     """The HTTP/2 implementation of :class:`~kvorum.net.http2.calls.UnaryCall`."""
 
-    __slots__ = ("_handler", "_request")
+    __slots__ = ("_handler", "_request", "_trailers")
 
     def __init__(
         self, connection: ServerHost, stream_id: int, head: RequestHead, handler: UnaryHandler
@@ -335,6 +335,7 @@ class UnaryServerCall(ServerCall):
         super().__init__(connection, stream_id, head)
         self._handler = handler
         self._request: bytes | None = None
+        self._trailers = SUCCESS
 
     @property
     def memory(self) -> ResponseMemory:
@@ -382,6 +383,9 @@ class UnaryServerCall(ServerCall):
         if self.head.timeout_s < inf and not self.is_over:
             self.connection.track_deadline(self)
 
+    def set_trailers(self, metadata: Metadata) -> None:
+        self._trailers = error_trailers(Status.OK, "", metadata, opened=True)
+
     def respond(self, message: bytes) -> None:
         if self.is_over:
             return
@@ -394,6 +398,7 @@ class UnaryServerCall(ServerCall):
             and all_bytes <= outgoing.window_bytes
             and all_bytes <= outgoing.stream_window_bytes + self.credit_bytes
             and outgoing.is_writable
+            and self._trailers is SUCCESS
         ):
             self.is_over = True
             outgoing.window_bytes -= all_bytes
@@ -415,7 +420,7 @@ class UnaryServerCall(ServerCall):
             return
         self.open()
         outgoing.send(self, message)
-        self.finish(SUCCESS)
+        self.finish(self._trailers)
 
 
 class StreamServerCall(ServerCall):

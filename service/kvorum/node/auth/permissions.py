@@ -161,6 +161,23 @@ class UserPermissions(Permissions):
         self.refresh()
         return self._is_unrestricted or self._grants.read.covers(keys)
 
+    def allows(self, access: Access, keys: KeyRange) -> bool:
+        try:
+            self.refresh()
+        except Unauthenticated:
+            return False
+        if self.identity.oidc is not None and not self.identity.oidc.left_s:
+            return False
+        is_limited = self._is_enforced() and not self._is_unrestricted
+        return not is_limited or self._grants.to(access).covers(keys)
+
+    def allows_some(self, keys: KeyRange) -> bool:
+        self.refresh()
+        is_limited = self._is_enforced() and not self._is_unrestricted
+        return (
+            not is_limited or self._grants.read.overlaps(keys) or self._grants.write.overlaps(keys)
+        )
+
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         self.refresh()
         if self._is_unrestricted or lease is None or not lease.key_count:
@@ -475,6 +492,12 @@ class CheckedPermissions(Permissions):
     def may_read(self, keys: KeyRange) -> bool:
         return self._permissions.may_read(keys)
 
+    def allows(self, access: Access, keys: KeyRange) -> bool:
+        return self._permissions.allows(access, keys)
+
+    def allows_some(self, keys: KeyRange) -> bool:
+        return self._permissions.allows_some(keys)
+
     def check_lease(self, access: Access, lease: Lease | None) -> None:
         self._permissions.check_lease(access, lease)
 
@@ -532,6 +555,12 @@ class AnonymousPermissions(Permissions):
 
     def may_read(self, _keys: KeyRange) -> bool:
         return self._machine.users.counters.mode is not _ON
+
+    def allows(self, _access: Access, keys: KeyRange) -> bool:
+        return self.may_read(keys)
+
+    def allows_some(self, keys: KeyRange) -> bool:
+        return self.may_read(keys)
 
     def check_lease(self, _access: Access, _lease: Lease | None) -> None:
         self.check_key(b"")

@@ -109,6 +109,12 @@ class MergedRanges:
         end = self._ends[position]
         return end is None or (keys.start < end and keys.end is not None and keys.end <= end)
 
+    def overlaps(self, keys: KeyRange) -> bool:
+        """Return whether any key of the range is included."""
+        position = bisect_right(self._starts, keys.start)
+        starts_inside = position < len(self._starts) and self._starts[position] in keys
+        return starts_inside or self.has(keys.start)
+
 
 class Grants(Struct, frozen=True, weakref=True):
     """The keys that a set of roles can read and write. ``roles`` holds the source permissions."""

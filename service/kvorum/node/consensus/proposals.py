@@ -251,6 +251,10 @@ class PendingWrites:
         self.size_bytes += len(command)
         return write
 
+    def may_be_applied(self, request_id: str) -> bool:
+        """Return whether an attempt with this id is pending here, or has ended without a result."""
+        return request_id in self.by_id or request_id in self._in_doubt
+
     def _check_capacity(self, size_bytes: int) -> None:
         options = self._options
         if self.is_closed:

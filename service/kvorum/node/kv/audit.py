@@ -118,6 +118,11 @@ class Auditor:
         """Log a read that succeeded just now, if reads are audited."""
         self._read_done(operation, keys, self._source(), None, None)
 
+    def record_refusal(self, operation: str, command: Command, error: Exception) -> None:
+        """Log that an application has refused a change that was checked as a whole."""
+        keys = _written_keys(command)
+        self._audit.record(self._event(_kind_of(command), operation, self._source(), error, keys))
+
     def administration(self, action: Action) -> AbstractContextManager[None]:
         """Log the result of the enclosed operation on members, leadership or backups."""
 

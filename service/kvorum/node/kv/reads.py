@@ -30,6 +30,7 @@ from kvorum.node.kv.history_reads import HistoryReader, check_changeset
 from kvorum.node.kv.usage import UsageReport, UsageScan, UsageScans
 from kvorum.node.kv.watches.hub import WatchHub
 from kvorum.node.kv.watches.watch import Watch
+from kvorum.node.mirrors.checks import Checks
 from kvorum.node.options import RANGE_BYTES_MAX, RANGE_KEYS_MAX
 from kvorum.node.types import (
     ADDRESS,
@@ -97,9 +98,14 @@ class Shared:
     """What the services of all callers share."""
 
     def __init__(
-        self, hub: WatchHub, new_request_id: Callable[[], str], history: HistoryReader
+        self,
+        hub: WatchHub,
+        new_request_id: Callable[[], str],
+        history: HistoryReader,
+        checks: Checks,
     ) -> None:
         self.hub = hub
+        self.checks = checks
         self.history = history
         self.new_request_id = new_request_id
         self.recent = RecentReads()

@@ -41,6 +41,7 @@ from kvorum.node.kv.revert_rules import (
 )
 from kvorum.node.kv.space_forecast import SpaceForecast
 from kvorum.node.kv.writes import WriteChecks
+from kvorum.schemas.checks import CheckReport
 
 _CHECKED_AT_ONCE: Final = 2000
 
@@ -66,7 +67,8 @@ class RevertItem(Struct, frozen=True, gc=False):
 class RevertPage(Struct, frozen=True):
     """A page of a preview, or the result of a step, which has an ``outcome`` if it sent a write.
 
-    A preview's ``confirmation`` is the position at which to start the revert that it shows.
+    A preview's ``confirmation`` is the position at which to start the revert that it shows. The
+    first page has the ``check`` of the whole revert.
     """
 
     changeset: NetChanges
@@ -75,19 +77,13 @@ class RevertPage(Struct, frozen=True):
     rest: RevertPosition | None
     outcome: Outcome | None = None
     confirmation: RevertPosition | None = None
+    check: CheckReport | None = None
 
 
 class RevertPlanner:
-    """Plans the reverts of one caller. It writes nothing.
+    """Plans the reverts of one caller. It writes nothing."""
 
-    With ``by_revision``, it keeps each key that another changeset has written since the reverted
-    one did, whatever its value.
-    """
-
-    def __init__(
-        self, context: NodeContext, permissions: Permissions, *, by_revision: bool = False
-    ) -> None:
-        self._by_revision = by_revision
+    def __init__(self, context: NodeContext, permissions: Permissions) -> None:
         self._machine = context.machine
         self._checks = WriteChecks(context.options)
         self._quota_bytes = context.options.quota_bytes
@@ -158,26 +154,13 @@ class RevertPlanner:
                 lease = EarlierLease.USABLE  # It may have ended since.
             else:
                 lease = self._earlier_lease(changeset, change, state)
-            seen_revision = start.seen_revision
-            if self._by_revision:
-                seen_revision = self._last_own_revision(changeset, key, state)
-            action = decide(change, state, lease, seen_revision)
+            action = decide(change, state, lease, start.seen_revision)
             if action is not None:
                 restored = None if action is RevertAction.DELETE else change.before
                 attribution = self._last_author(key) if action is RevertAction.KEEP else None
                 items.append(RevertItem(key, action, current, restored, attribution))
         rest = RevertPosition(next_key, start.seen_revision) if next_key else None
         return RevertPage(changeset, items, len(changes) - len(items), rest)
-
-    def _last_own_revision(self, changeset: NetChanges, key: bytes, state: Record | Absence) -> int:
-        """Return a revision after which every write of a key is that of another changeset."""
-        written = state.mod_revision if isinstance(state, Record) else state.revision
-        if changeset.number < written < changeset.last_revision:  # between two of its transactions
-            history = self._machine.history_of(single_key(key))
-            is_known = written > history.oldest_revision
-            if is_known and history.labels.find(written).changeset != changeset.number:
-                return written - 1
-        return changeset.last_revision
 
     def ended_ttls(self, written: Sequence[RevertItem]) -> list[RevivedLease]:
         """Return the implicit leases that the restored keys need, and that no longer exist."""

@@ -9,14 +9,18 @@ From then on, keys that were written after the failed plan are kept whatever the
 race therefore takes a key out of the page, and no client can starve the revert. A position that
 comes from a preview has the preview's revision from the start, so what that has kept stays kept.
 
-The first request checks every key. If there are several pages, it then pins the changeset
-(:mod:`kvorum.mvcc.history.pins`), because the revert's own writes can push it out of the history.
+The first request checks every key, and asks the applications about the whole revert. They are not
+asked about single pages, between which the settings may be invalid. If there are several pages, it
+then pins the changeset (:mod:`kvorum.mvcc.history.pins`), because the revert's own writes can push
+it out of the history.
 Any node can continue from a position, or start over.
 """
 
 import logging
-from collections.abc import Sequence
+from asyncio import sleep
 from typing import Final
+
+from msgspec.structs import replace
 
 from kvorum.errors import (
     Compacted,
@@ -49,6 +53,8 @@ from kvorum.node.kv.revert_rules import (
 )
 from kvorum.node.kv.txn_results import Transaction, revision_before
 from kvorum.node.kv.writes import ReadWriteService
+from kvorum.node.mirrors.checks import CHECK_MODE
+from kvorum.schemas.checks import CheckReport
 from kvorum.util.text import counted
 
 _log = logging.getLogger("kvorum.node")
@@ -62,7 +68,7 @@ class Reverts:
     For the first page, both methods raise ``PermissionDenied`` unless the caller may read and write
     all keys of the changeset. They raise ``Compacted`` if it is neither pinned nor wholly in the
     history, ``InvalidRequest`` if there is no such changeset, and ``Full`` if a quota has no room
-    for the revert. ``by_revision`` is described at ``RevertPlanner``.
+    for the revert. A step raises ``SettingsRejected`` if an application rejects it.
     """
 
     def __init__(
@@ -71,14 +77,12 @@ class Reverts:
         permissions: Permissions,
         kv: ReadWriteService,
         held: HeldChangesets,
-        *,
-        by_revision: bool = False,
     ) -> None:
         self._machine = context.machine
         self._events = context.metrics.store.reverts
         self._permissions = permissions
         self._kv = kv
-        self._planner = RevertPlanner(context, permissions, by_revision=by_revision)
+        self._planner = RevertPlanner(context, permissions)
         self._pins = RevertPins(context, kv, held)
 
     async def preview(self, number: int, start: RevertPosition) -> RevertPage:
@@ -88,24 +92,21 @@ class Reverts:
         if not start.key:
             await self._planner.check_all(changeset)
             await self._planner.check_quotas(changeset, start)
+        check = None if start.key else await self._kv.try_out(await self._writes(changeset, start))
         revision = self._machine.complete_revision
         start = RevertPosition(start.key, start.seen_revision or revision)
         page = self._planner.plan(changeset, start, revision)
         confirmation = RevertPosition(b"", start.seen_revision)
-        return RevertPage(changeset, page.items, page.unchanged, page.rest, None, confirmation)
+        return RevertPage(
+            changeset, page.items, page.unchanged, page.rest, None, confirmation, check
+        )
 
     async def step(
-        self,
-        request_id: str,
-        number: int,
-        start: RevertPosition,
-        label: Label | None,
-        conditions: Sequence[Compare] = (),
+        self, request_id: str, number: int, start: RevertPosition, label: Label | None
     ) -> RevertPage:
         """Revert one page. The outcome is unsuccessful only if repeating the step cannot help.
 
-        The step loses its race unless ``conditions`` hold. The caller need not be allowed to read
-        their keys. Raises ``Overloaded`` if the changeset needs a pin, and there is no room for it.
+        Raises ``Overloaded`` if the changeset needs a pin, and there is no room for it.
         """
         await self._kv.find_changeset(number)
         label = label or Label()
@@ -117,8 +118,11 @@ class Reverts:
         needs_pin = self._pins.needs_pin(changeset, start)
         if needs_pin or not start.key:
             await self._planner.check_all(changeset)
+        check: CheckReport | None = None
         if not start.key:
             await self._planner.check_quotas(changeset, start)
+            writes = await self._writes(changeset, start)
+            check = await self._kv.check_whole("revert", writes, request_id)
         if needs_pin:
             checked_revision = changeset.last_revision
             changeset = await self._pins.pin(changeset)
@@ -126,13 +130,23 @@ class Reverts:
                 await self._planner.check_all(changeset)
         if not start.key:
             self._report("started", changeset)
-        page = await self._write_page(
-            request_id, changeset, start, label, None, conditions=conditions
-        )
+        page = await self._write_page(request_id, changeset, start, label, None)
         if page.rest is None and (page.outcome is None or page.outcome.success):
             self._report("finished", changeset)
             await self._pins.unpin(number)
-        return page
+        return replace(page, check=check)
+
+    async def _writes(self, changeset: NetChanges, start: RevertPosition) -> list[WriteOp]:
+        """Return what all pages would write now, as far as mirrors follow it."""
+        writes: list[WriteOp] = []
+        position = start if self._kv.has_mirrors else None
+        while position is not None:
+            page = self._planner.plan(changeset, position, self._machine.complete_revision)
+            followed = (item for item in page.items if self._kv.is_followed(item.key))
+            writes += [_write_of(item) for item in followed if item.action.writes]
+            position = page.rest
+            await sleep(0)
+        return writes
 
     async def _replay(
         self, request_id: str, number: int, start: RevertPosition, label: Label, earlier: Outcome
@@ -167,8 +181,6 @@ class Reverts:
         start: RevertPosition,
         label: Label,
         earlier: Outcome | None,
-        *,
-        conditions: Sequence[Compare] = (),
     ) -> RevertPage:
         """``earlier`` is the outcome of an earlier attempt of the request."""
         machine = self._machine
@@ -183,9 +195,10 @@ class Reverts:
                 [_guard_of(item) for item in written],
                 [_write_of(item) for item in written],
                 revived=self._planner.ended_ttls(written),
-                node_compares=conditions,
             )
-            outcome = await self._kv.propose(transaction, label, is_derived=True)
+            with CHECK_MODE.set("skip"):  # The revert has been checked as a whole.
+                proposal = self._kv.propose(transaction, label, is_derived=True)
+            outcome = await proposal
         elif earlier is not None:
             outcome = earlier
         else:

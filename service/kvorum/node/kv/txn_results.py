@@ -40,7 +40,6 @@ class Transaction(Struct, frozen=True):
     then: Sequence[TxnOp]
     orelse: Sequence[TxnOp] = ()
     revived: Sequence[RevivedLease] = ()  # Only a revert has these; see ``RevertTxn``.
-    node_compares: Sequence[Compare] = ()  # The node's own, which need no permission.
 
 
 class Deleted(Struct, frozen=True, gc=False):

@@ -14,9 +14,9 @@ from kvorum.node.kv.history_reads import HistoryReader, RevisionAges, describe_r
 from kvorum.node.kv.locks import WaitQueues
 from kvorum.node.kv.reads import Shared
 from kvorum.node.kv.sharing_sample import sharing_sample
-from kvorum.node.kv.verdicts import count_rejections
 from kvorum.node.kv.watches.hub import IsolationMonitor, UserWatchLimit, WatchHub
 from kvorum.node.limits.limit_monitor import LimitMonitor
+from kvorum.node.mirrors.wiring import RunningMirrors
 from kvorum.node.ports import Clock
 from kvorum.telemetry.metrics.store import BackupSample, RestorableSample, StoreSample
 
@@ -48,11 +48,13 @@ class Kv:
         behind_s = partial(context.leadership.freshness.age_s, context.raft.log)
         ages = RevisionAges(machine, boot_clock, behind_s)
         history = HistoryReader(machine, ages, driver.log_time.now_ms, context.unix_ms, boot_clock)
-        self.shared = Shared(self.hub, self.new_request_id, history)
+        self.mirrors = RunningMirrors(context)
+        self.shared = Shared(self.hub, self.new_request_id, history, self.mirrors.checks)
         self.held_changesets = HeldChangesets(machine, boot_clock)
         self.isolation = IsolationMonitor(context, driver.stall, self.hub)
+        self.isolation.when_isolated(self.mirrors.on_isolated)
         self.lock_queues = WaitQueues(self.hub.open, admit=limits.lock_waiters.admit)
-        limits.add(*self.hub.limits)
+        limits.add(*self.hub.limits, self.mirrors.instances.limit)
         metrics.store.sample_from(
             lambda: _store_sample(machine, options.quota_bytes, context.unix_ms())
         )
@@ -60,6 +62,7 @@ class Kv:
 
     def tick(self) -> None:
         self.isolation.tick()
+        self.mirrors.tick()
         self.shared.history.ages.tick()
         self.held_changesets.tick()
 
@@ -85,7 +88,6 @@ def _store_sample(machine: StateMachine, quota_bytes: int, unix_ms: int) -> Stor
         folder_history_evictions=machine.folder_histories.evictions,
         format_level=machine.level,
         retention=describe_retention(machine, unix_ms),
-        rejections=count_rejections(machine),
         backup=backup_record(machine, b"_backups/last", BackupSample),
         restorable=backup_record(machine, b"_backups/continuous", RestorableSample),
     )

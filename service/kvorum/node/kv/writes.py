@@ -17,19 +17,31 @@ index were evicted, the attempt is rejected with a newer index. A client that is
 retries with it, and an abandoned attempt has no client to do so.
 
 A write with a ``label`` starts or continues a changeset.
+
+A write below a checked prefix first waits for its check (:mod:`kvorum.node.mirrors`), which can
+take longer than outcomes are kept. It is then submitted again, so that every test here is repeated.
 """
 
 import re
 from asyncio import Future, get_running_loop
 from collections.abc import Sequence
+from functools import partial
 from itertools import pairwise
 from typing import Final
 
 from msgspec.structs import replace
 
-from kvorum.errors import AttemptTooOld, Forbidden, InvalidRequest, TooLarge
+from kvorum.errors import (
+    AttemptTooOld,
+    Forbidden,
+    InvalidRequest,
+    KvorumError,
+    OutcomeUnknown,
+    TooLarge,
+)
 from kvorum.mvcc.commands import (
     REPEATABLE,
+    Access,
     Begin,
     Change,
     ChangesetWrite,
@@ -61,10 +73,9 @@ from kvorum.mvcc.commands import (
     encode_command,
     parts_of,
 )
-from kvorum.mvcc.format_level import TEAMS_LEVEL
 from kvorum.mvcc.requests.fingerprints import fingerprint_of, outline_of
 from kvorum.mvcc.types import Label, Outcome, Record, Repeated
-from kvorum.node.access import NodeComparePermissions, Permissions, TxnReadPermissions, weight_of
+from kvorum.node.access import Permissions, TxnReadPermissions, needs_of, weight_of
 from kvorum.node.bootstrap.format_level import FormatWait
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
@@ -72,9 +83,12 @@ from kvorum.node.consensus.proposals import deliver
 from kvorum.node.kv.audit import Auditor
 from kvorum.node.kv.reads import ReadService, Shared
 from kvorum.node.kv.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
+from kvorum.node.mirrors.checks import CHECK_MODE, ReportingWaiter, Submission
+from kvorum.node.mirrors.results import SettingsRejected
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.types import ATTEMPT
 from kvorum.node.waiters import Waiter
+from kvorum.schemas.checks import CheckReport, CheckState
 from kvorum.util.compiling import mypyc_attr
 
 type WriteRequest = (
@@ -188,8 +202,6 @@ class WriteChecks:
                 self.check_key(compare.key, operand)
             else:
                 self.check_key(compare.key)
-        if request.node_compares:
-            compares = [*request.node_compares, *compares]
         branches = self._writes(then), self._writes(orelse)
         if request.revived:
             revived = tuple(request.revived)
@@ -285,9 +297,7 @@ _UNIT_WEIGHT: Final = frozenset(
 
 
 def _permissions_for(txn: Transaction, permissions: Permissions) -> Permissions:
-    """Adapt the caller's permissions to where a transaction differs from its command."""
-    if txn.node_compares:
-        permissions = NodeComparePermissions(permissions, len(txn.node_compares))
+    """Add the reads of a transaction, which its command omits, to what must be authorized."""
     reads = [op.range for op in (*txn.then, *txn.orelse) if isinstance(op, Get)]
     return TxnReadPermissions(permissions, reads) if reads else permissions
 
@@ -318,6 +328,7 @@ class ReadWriteService(ReadService):
         self._context = context
         self._prefix = permissions.prefix
         self._checks = WriteChecks(context.options)
+        self._followed = shared.checks.followed
         self._txn_reads = TxnReads(context.machine)
         self.txn_result = self._txn_reads.light
 
@@ -325,7 +336,7 @@ class ReadWriteService(ReadService):
     def formats(self) -> FormatWait:
         return FormatWait(self._context, self.catch_up)  # Stored, it would be a reference cycle.
 
-    def submit(
+    def submit(  # noqa: C901 - Every write takes this path, so it makes few calls.
         self,
         request: WriteRequest,
         waiter: Waiter[Outcome],
@@ -333,18 +344,21 @@ class ReadWriteService(ReadService):
         may_repeat: bool = False,
         label: Label | None = None,
         is_derived: bool = False,
+        check: CheckReport | None = None,
     ) -> None:
         """Validate and authorize a write, and queue it. ``waiter`` receives its outcome.
 
         The request id must be newly generated unless ``may_repeat`` is set. The request's own
         ``after_index`` is ignored; see the module docstring. ``is_derived`` means that the request
         depends on what this node has read, so a retry may differ
-        (:mod:`kvorum.mvcc.requests.fingerprints`).
+        (:mod:`kvorum.mvcc.requests.fingerprints`). Only a write that returns from its check has
+        ``check``.
 
         Raises ``InvalidRequest`` or ``Rejected`` if the write is not accepted. Later, the waiter
         can fail with ``Rejected`` (certainly not applied), ``OutcomeUnknown``, ``RequestIdReused``,
-        or ``Conflict`` if the caller may not continue the changeset in ``label``. A failed
-        comparison or a missing lease is not an exception but the status of the outcome.
+        ``SettingsRejected``, or ``Conflict`` if the caller may not continue the changeset in
+        ``label``. A failed comparison or a missing lease is not an exception but the status of the
+        outcome. It is a ``CheckedOutcome`` if a mirror follows the keys, or with ``CHECK_MODE``.
         """
         machine, permissions = self._machine, self._permissions
         txn: Transaction | None = None
@@ -380,8 +394,16 @@ class ReadWriteService(ReadService):
             first = machine.outcome(request_id)
             if first is None:
                 self._check_attempt(request.request_id)
-        if self._auditor is not None:
+        if self._auditor is not None and check is None:
             waiter = self._auditor.follow_write(command, txn, waiter)
+
+        if check is not None or self._followed.may_be_written_by(command) or CHECK_MODE.get():
+            again = partial(self._submit_checked, request, may_repeat, label, is_derived)
+            write = Submission(command, len(encoded), permissions, first is not None, again)
+            reporting = self._pass_check(write, waiter, check)
+            if reporting is None:
+                return
+            waiter = reporting
 
         if first is not None:
             repeated = Repeated.of(replace(first, request_id=request.request_id))
@@ -389,6 +411,94 @@ class ReadWriteService(ReadService):
             return
         weight = 1 if type(command) in _UNIT_WEIGHT else weight_of(command, machine)
         self._proposals.submit(request_id, encoded, waiter, weight, permissions, fingerprint)
+
+    def _pass_check(
+        self, write: Submission, waiter: Waiter[Outcome], check: CheckReport | None
+    ) -> Waiter[Outcome] | None:
+        """Return the waiter with which to propose a write, or None if it is held for its check."""
+        checks = self._shared.checks
+        if check is None:
+            plan = checks.plan(write.command, "skip" if write.is_repeated else CHECK_MODE.get())
+            if plan.asked:
+                request_id = write.command.request_id.removeprefix(self._prefix)
+                checks.hold(
+                    plan, write, waiter, self.catch_up, partial(self._rejection, request_id)
+                )
+                return None
+            check = checks.without_asking(plan, write.permissions)
+        if check.state is CheckState.REFUSED and not write.is_repeated:
+            raise SettingsRejected(check)
+        return ReportingWaiter(waiter, check)
+
+    def _submit_checked(  # noqa: PLR0917 - `submit` binds the first four
+        self,
+        request: WriteRequest,
+        may_repeat: bool,
+        label: Label | None,
+        is_derived: bool,
+        waiter: Waiter[Outcome],
+        check: CheckReport,
+    ) -> None:
+        self.submit(
+            request, waiter, may_repeat=may_repeat, label=label, is_derived=is_derived, check=check
+        )
+
+    def _rejection(self, request_id: str, error: KvorumError) -> KvorumError:
+        """Return the error for a write that its check has stopped.
+
+        ``error`` says that it was not applied, which may be false of another attempt.
+        """
+        own_id = self._prefix + request_id
+        if self._proposals.writes.may_be_applied(own_id) or self._machine.outcome(own_id):
+            return OutcomeUnknown(
+                f"the outcome is unknown: an earlier attempt was sent to the cluster, and {error}",
+                request_id=request_id,
+            )
+        return error
+
+    def waits_for_check(self, request: WriteRequest) -> bool:
+        """Return whether a write would now wait for an application."""
+        command = self._checks.txn(request) if isinstance(request, Transaction) else request
+        if not self._followed.may_be_written_by(command):
+            return False
+        return bool(self._shared.checks.plan(command, CHECK_MODE.get()).asked)
+
+    def is_followed(self, key: bytes) -> bool:
+        """Return whether a mirror follows a key, as far as this node knows."""
+        return self._followed.covers(key)
+
+    @property
+    def has_mirrors(self) -> bool:
+        return not self._followed.is_empty
+
+    async def try_out(self, ops: Sequence[WriteOp]) -> CheckReport:
+        """Ask the applications about writes without making them. A refusal is no exception.
+
+        The answers reveal something of the keys, and the values reach an application's host. So the
+        caller must be allowed to read and write the keys.
+        """
+        command = Txn("", (), tuple(ops))
+        if ops:
+            await self.catch_up()
+        for _, keys in needs_of(command):
+            self._permissions.check_keys(Access.WRITE, keys)
+            self._permissions.check_keys(Access.READ, keys)
+        return await self._shared.checks.try_out(command, self._permissions, self.catch_up)
+
+    async def check_whole(
+        self, operation: str, ops: Sequence[WriteOp], request_id: str = ""
+    ) -> CheckReport:
+        """Do as :meth:`try_out`, but audit a refusal as ``operation``, and raise it.
+
+        ``request_id`` is that of the write that would follow, if it may have had another attempt.
+        """
+        report = await self.try_out(ops)
+        if report.state is not CheckState.REFUSED:
+            return report
+        error = SettingsRejected(report)
+        if self._auditor is not None:
+            self._auditor.record_refusal(operation, Txn("", (), tuple(ops)), error)
+        raise self._rejection(request_id, error) if request_id else error
 
     def _check_attempt(self, request_id: str) -> None:
         """Raise ``AttemptTooOld`` if another attempt's outcome may have been evicted."""
@@ -513,8 +623,7 @@ class ReadWriteService(ReadService):
 
     def compact_shared(self, request_id: str, revision: int) -> Future[Outcome]:
         """Discard only the shared history before ``revision``."""
-        kind = CompactShared if self._machine.level >= TEAMS_LEVEL else Compact
-        return self.propose(kind(request_id, revision))
+        return self.propose(CompactShared(request_id, revision))
 
     async def set_alarm(self, request_id: str, member: int, *, is_on: bool) -> Outcome:
         """Raise or clear a member's NOSPACE alarm."""
@@ -525,7 +634,7 @@ class ReadWriteService(ReadService):
         return self.propose(command)
 
     def pin_changeset(self, number: int, *, is_finished: bool = False) -> Future[Outcome]:
-        """Pin a changeset. The caller must have checked its keys, and for ``TEAMS_LEVEL``."""
+        """Pin a changeset. The caller must have checked its keys."""
         return self.propose(PinChangeset(self._shared.new_request_id(), number, is_finished))
 
     def change_users(self, request_id: str, change: Change) -> Future[Outcome]:

@@ -29,7 +29,6 @@ from kvorum.node.ports import HostSample
 from kvorum.node.restrictions import RUNBOOK, Cause
 from kvorum.node.status.joining import Joining
 from kvorum.node.status.load.exchange import NOTE_START, LoadExchange
-from kvorum.node.status.mirrors import ConnectedMirrors, MirrorWatches
 from kvorum.node.status.repairs import (
     check_recovery,
     check_repair,
@@ -99,7 +98,6 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``repair``: the age in seconds and the reason of its last repair.
     * ``has_dropped_log``: at its start, it dropped a log that ended before its snapshot.
     * ``expiring``: the credentials that are in use and about to expire.
-    * ``mirrors``: the digests of the verdicts' keys that its watches name.
     """
 
     state: str
@@ -133,7 +131,6 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     repair: tuple[float, str] | None = None
     expiring: tuple[ExpiringCredential, ...] = ()
     has_dropped_log: bool = False
-    mirrors: frozenset[int] = frozenset()
 
 
 class OwnReport:
@@ -159,7 +156,6 @@ class OwnReport:
         self.integrity = integrity
         self._limits = limits
         self._expiring = expiring
-        self.mirrors = MirrorWatches()
         self._started_s = self._context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
@@ -194,7 +190,6 @@ class OwnReport:
             lost_writes=integrity.quarantine.lost_writes(),
             repair=(last.age_s, last.reason) if (last := integrity.last_repair()) else None,
             expiring=self._expiring(),
-            mirrors=self.mirrors.digests(),
             **asdict(self._host()),
         )
 
@@ -348,18 +343,6 @@ class Reports:
             self._ask()
         if self._round is not None:
             await asyncio.wait([self._round])
-
-    async def connected_mirrors(self) -> ConnectedMirrors:
-        """Return the mirrors that watch any member.
-
-        A member that is down leaves the result incomplete, because its mirrors may be running.
-        """
-        await self.refresh()
-        latest = self.latest().items()
-        fresh = {peer: report.mirrors for peer, (report, age_ms) in latest if age_ms <= FRESH_MS}
-        digests = self.own.mirrors.digests().union(*fresh.values())
-        peers = self._raft.membership.peers_of(self._raft.node)
-        return ConnectedMirrors(digests, all(peer in fresh for peer in peers))
 
     def _ask(self) -> None:
         state = self._raft

@@ -1,11 +1,10 @@
-"""The controller that reverts a changeset, or takes it back."""
+"""The controller that reverts a changeset."""
 
 import re
 from typing import Annotated
 
 from litestar import Controller, get, post
 from msgspec import UNSET, UnsetType
-from msgspec.structs import asdict
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import Record
@@ -24,10 +23,12 @@ from kvorum.rest.errors import (
     CONFLICT,
     FULL,
     TOO_LARGE,
+    check_headers,
     command_error,
     replay_headers,
 )
 from kvorum.rest.framework import (
+    CheckOption,
     Kv,
     PreviewLength,
     RequestId,
@@ -40,7 +41,7 @@ from kvorum.rest.headers import REVISION_MAX
 from kvorum.rest.keys import key_text, key_value, to_base64
 from kvorum.rest.openapi import READ_ERRORS, changeset_route, errors
 from kvorum.rest.schemas import common_fields, doc
-from kvorum.schemas.take_backs import TakeBackDecision
+from kvorum.schemas.checks import CheckReport
 
 _NUMBER = "[1-9][0-9]{0,18}"
 _CURSOR = re.compile(r"([0-9]{1,19})\.((?:[0-9a-f]{2})*)")
@@ -57,15 +58,6 @@ _ACTIONS = {
 
 Number = Annotated[str, in_path("number", "The changeset.", "46", pattern=f"^{_NUMBER}$")]
 RevertCursor = Annotated[str | None, in_query("The `cursor` of the previous response.")]
-DeployRevision = Annotated[
-    int,
-    in_query(
-        "For a deploy: the revision at which it has last written its base.",
-        "deployRevision",
-        ge=0,
-        le=REVISION_MAX,
-    ),
-]
 WithValues = Annotated[bool, in_query("Include `old` and `new` for the keys that would change.")]
 
 
@@ -121,18 +113,7 @@ class RevertResponse(schemas.IdentifiedResponse, frozen=True, kw_only=True):
             "52.",
         ),
     ] = UNSET
-
-
-class TakeBackResponse(RevertResponse, frozen=True, kw_only=True):
-    """A page of a take-back. If that is declined, the page is empty and has no `cursor`."""
-
-    decision: TakeBackDecision
-
-
-class TakeBackPreview(schemas.IdentifiedResponse, frozen=True, kw_only=True):
-    """What a take-back would decide now."""
-
-    decision: TakeBackDecision
+    check: CheckReport | UnsetType = UNSET
 
 
 class ChangesetController(Controller):
@@ -148,6 +129,7 @@ class ChangesetController(Controller):
         self,
         kv: Kv,
         request_id: RequestId,
+        check_option: CheckOption,  # noqa: ARG002 - The node reads it.
         number: Number,
         cursor: RevertCursor = None,
         values: WithValues = False,
@@ -155,7 +137,8 @@ class ChangesetController(Controller):
     ) -> RevertResponse:
         """Preview the revert of a changeset.
 
-        Returns a page of its keys, with what a revert would do now. It fails as the revert would.
+        Returns a page of its keys, with what a revert would do now. It fails as the revert would,
+        except that the first page has the applications' answers in `check`, even for a refusal.
         """
         changeset = _parse_number(number)
         page = await kv.reverts.preview(changeset, _position(cursor))
@@ -182,60 +165,13 @@ class ChangesetController(Controller):
         `Idempotency-Key` and the same `X-Kvorum-Changeset` until the response has no `cursor`.
 
         The first request fails unless the caller may read and write all of the changeset's keys,
-        and the history has all of its changes. A changeset of several pages then stays available
-        for an hour, on every node. If too many reverts are unfinished, that request gets 429.
+        the history has all of its changes, and no application rejects the whole revert. A changeset
+        of several pages then stays available for an hour, on every node. If too many reverts are
+        unfinished, that request gets 429.
         """
         changeset = _parse_number(number)
         page = await kv.reverts.step(request_id, changeset, _position(cursor), label)
         return Response(_step_body(kv, request_id, page), _step_headers(page))
-
-    @get(
-        "/take-back",
-        operation_id="previewTakeBack",
-        responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS),
-    )
-    async def preview_take_back(
-        self, kv: Kv, request_id: RequestId, number: Number, deploy_revision: DeployRevision = 0
-    ) -> TakeBackPreview:
-        """Preview the take-back of a changeset.
-
-        Returns whether it has been taken back, or else whether it would be now.
-        """
-        decision = await kv.take_backs.preview(_parse_number(number), deploy_revision)
-        return TakeBackPreview(**common_fields(kv, request_id), decision=decision)
-
-    @post(
-        "/take-back",
-        operation_id="takeBackChangeset",
-        **changeset_route(COMPACTED, CONFLICT, FULL, TOO_LARGE),
-    )
-    async def take_back(
-        self,
-        kv: Kv,
-        request_id: RequestId,
-        label: WriteLabel,
-        number: Number,
-        cursor: RevertCursor = None,
-        deploy_revision: DeployRevision = 0,
-    ) -> Response[TakeBackResponse]:
-        """Take back a changeset that an application rejects.
-
-        Call it once a verdict rejects settings that include your write. The node reverts the
-        changeset if that has caused the rejection, the application still rejects its settings, and
-        no later deploy of its keys has started. It keeps every key that was written since.
-
-        Permissions and pages are those of a revert. Send `X-Kvorum-Changeset` with the pages after
-        the first write, so that the take-back finishes. The node chooses its message.
-        """
-        changeset = _parse_number(number)
-        own = 0 if label is None else label.changeset
-        step = await kv.take_backs.step(
-            request_id, changeset, _position(cursor), own, deploy_revision
-        )
-        body = TakeBackResponse(
-            **asdict(_step_body(kv, request_id, step.page)), decision=step.decision
-        )
-        return Response(body, _step_headers(step.page))
 
 
 def _step_body(kv: KvService, request_id: str, page: RevertPage) -> RevertResponse:
@@ -246,7 +182,11 @@ def _step_body(kv: KvService, request_id: str, page: RevertPage) -> RevertRespon
 
 
 def _step_headers(page: RevertPage) -> Headers:
-    return () if page.outcome is None else replay_headers(page.outcome)
+    """Return the headers of a step. The first one has the check of the whole revert."""
+    headers = {} if page.outcome is None else dict(replay_headers(page.outcome))
+    if page.check is not None:
+        headers.update(check_headers(page.check))
+    return tuple(headers.items())
 
 
 def _parse_number(text: str) -> int:
@@ -284,6 +224,7 @@ def _response(
         revision=kv.revision if outcome is None else outcome.revision,
         cursor=_cursor(page.rest),
         revert_cursor=_cursor(page.confirmation),
+        check=page.check or UNSET,
     )
 
 

@@ -349,11 +349,15 @@ async def _write(
     )
     if write.previous:
         kv = authorize_previous(kv, key)
+    command = command_for(request_id, write)
+    # A 202 has no `previous`, and a later refusal would leave no outcome to look up.
+    is_deferred = prefers_async(request.header(b"prefer")) and not write.previous
+    is_deferred = is_deferred and not kv.waits_for_check(command)
     if write.expected is not None and any(c.field is Field.MOD_REVISION for c in write.conditions):
         future = await _submit_conditional_swap(kv, request_id, write, label)
     else:
-        future = kv.propose(command_for(request_id, write), label)
-    if not write.previous and prefers_async(request.header(b"prefer")):  # A 202 has no `previous`.
+        future = kv.propose(command, label)
+    if is_deferred:
         return _accepted(kv, request_id, future)
     return Response(write_response(kv, write, await future))
 

@@ -1,4 +1,4 @@
-"""The controller for reports on a range of keys: its storage use, and applications' verdicts."""
+"""The controller for the storage use of a range of keys."""
 
 from typing import Annotated
 
@@ -16,19 +16,10 @@ from kvorum.rest.framework import (
     SelectKey,
     SelectPrefix,
     SelectStart,
-    in_header,
 )
 from kvorum.rest.keys import key_text
 from kvorum.rest.openapi import READ_ERRORS, errors
 from kvorum.rest.schemas import PAGE_LIMIT, IdentifiedResponse, Model, common_fields, doc
-from kvorum.schemas.verdicts import CONNECTIONS_HEADER, Verdict
-
-Connections = Annotated[
-    str | None,
-    in_header(
-        CONNECTIONS_HEADER, "Send `true` to get `isConnected`, for which all members are asked."
-    ),
-]
 
 
 class UsageItem(Model, frozen=True):
@@ -49,12 +40,6 @@ class UsageResponse(IdentifiedResponse, frozen=True, kw_only=True):
     total: UsageItem
     items: Annotated[list[UsageItem], doc("Sorted by `sizeBytes` + `historyBytes`, descending.")]
     more: Annotated[bool, doc("Whether smaller items are left out. `total` includes them.")]
-
-
-class VerdictsResponse(IdentifiedResponse, frozen=True, kw_only=True):
-    """The verdicts of the running releases of applications."""
-
-    verdicts: list[Verdict]
 
 
 class UsageController(Controller):
@@ -92,29 +77,6 @@ class UsageController(Controller):
             items=[_item(row) for row in report.rows],
             more=report.more,
         )
-
-    @get("/verdicts", operation_id="listVerdicts", responses=errors(TOO_LARGE, *READ_ERRORS))
-    async def verdicts(
-        self,
-        request: Request,
-        kv: Kv,
-        request_id: RequestId,
-        key: SelectKey = None,
-        prefix: SelectPrefix = None,
-        consistency: Consistency = "linearizable",
-        connections: Connections = None,
-    ) -> VerdictsResponse:
-        """List the applications' verdicts on their settings.
-
-        Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may read
-        the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached it.
-        Until then, `isConnected` shows whether the application is running.
-        """
-        keys = request.key_range(key, prefix, None, None)
-        verdicts = await kv.verdicts(
-            keys, stale=consistency == "stale", connections=connections == "true"
-        )
-        return VerdictsResponse(**common_fields(kv, request_id), verdicts=verdicts)
 
 
 def _item(usage: Usage) -> UsageItem:

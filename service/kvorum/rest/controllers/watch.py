@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from itertools import groupby
 from typing import Annotated, Any, Literal, cast
-from urllib.parse import unquote_to_bytes
+from urllib.parse import unquote
 
 from litestar import Controller, get
 from msgspec import UNSET, Struct, UnsetType
@@ -184,7 +184,7 @@ VerdictKey = Annotated[
     str | None,
     in_header(
         VERDICT_KEY_HEADER,
-        "A mirror sends the percent-encoded key of its verdict. Writers wait for that verdict "
+        "A mirror sends the percent-encoded key of its verdict. Its release counts as running "
         "while the watch is open. It is ignored unless you may write that key.",
     ),
 ]
@@ -265,7 +265,7 @@ class WatchController(Controller):
         cleanup = ExitStack()
         cleanup.callback(watch.close)
         if verdict_key:
-            cleanup.callback(kv.connect_mirror(unquote_to_bytes(verdict_key)))
+            cleanup.callback(kv.mirrors.add_watch(unquote(verdict_key)))
         return Stream(chunks, cleanup.close, (*STREAM_HEADERS, revision))
 
 

@@ -11,6 +11,7 @@ Counters are updated on the event loop, without locks.
 from prometheus_client import CollectorRegistry
 
 from kvorum.telemetry.metrics.meters import Topic
+from kvorum.telemetry.metrics.mirrors import MirrorMetrics
 from kvorum.telemetry.metrics.process import (
     AuditMetrics,
     GcPauses,
@@ -43,6 +44,7 @@ class MemberMetrics:
         self.store = StoreMetrics(registry)
         self.sharing = SharingMetrics(registry)
         self.watches = WatchMetrics(registry)
+        self.mirrors = MirrorMetrics(registry)
         self.limits = LimitMetrics(registry)
         self.users = UserMetrics(registry)
         self.state = StateMetrics(registry)
@@ -58,6 +60,7 @@ class MemberMetrics:
             self.store,
             self.sharing,
             self.watches,
+            self.mirrors,
             self.users,
             self.state,
             self.scrub,

@@ -46,7 +46,6 @@ class StoreSample(Struct, frozen=True, kw_only=True):
     folder_history_bytes: int = 0
     folder_history_evictions: int = 0
     retention: Sequence[RetentionItem] = ()
-    rejections: Sequence[tuple[tuple[str, str], int]] = ()
     backup: BackupSample | None = None
     restorable: RestorableSample | None = None
 
@@ -112,22 +111,12 @@ class StoreMetrics(SampledTopic[StoreSample]):
             "Reverts that this node has started, finished, or rejected because the history lacks "
             "the changeset (compacted) or too many are unfinished (overloaded). A revert that "
             "starts but does not finish must be repeated within an hour. "
-            "After compacted, raise the HISTORY_ limits or retain the prefix's history. "
-            "The events taken_back and declined count its decisions on rejected changes.",
+            "After compacted, raise the HISTORY_ limits or retain the prefix's history.",
             "event",
-            ("started", "finished", "compacted", "overloaded", "taken_back", "declined"),
+            ("started", "finished", "compacted", "overloaded"),
         )
         for name, (text, value_of) in _RETENTION_GAUGES.items():
             self._retention_gauge(f"kvorum_retention_{name}", text, value_of)
-        self.add(
-            "gauge",
-            "kvorum_settings_rejections",
-            "Releases and types of an application that reject the settings below a prefix, "
-            "or cannot check them.",
-            lambda: [] if self._sample is None else self._sample.rejections,
-            Label("prefix", "a prefix that an application mirrors"),
-            Label("application", "its name; at most 256 pairs"),
-        )
         self._backup_gauge(
             "kvorum_backup_last_success_timestamp_seconds",
             "Unix time of the last successful backup.",

@@ -15,8 +15,8 @@ import msgspec
 from msgspec.structs import replace
 
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import EVERYTHING, KeyRange, Record, prefix_range, single_key
-from kvorum.node.kv.recent_changesets import RecentChangesets, find_changesets
+from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
+from kvorum.node.mirrors.recent_changesets import RecentChangesets, find_changesets
 from kvorum.schemas.verdicts import (
     COPY,
     RECORDS,
@@ -31,11 +31,11 @@ from kvorum.util.text import printable
 
 _STEP_KEYS = 256
 _STEP_BYTES = 1 << 20
-_EARLIER_VERDICTS_MAX = 200
 REJECTIONS_MAX = 256
 """The most pairs of a prefix and an application that have a gauge."""
 _SAMPLED_STEPS_MAX = 512
 _SAMPLED_VERDICTS_MAX = 2000
+_RECORDS = RECORDS.encode()
 _COPIES = re.compile(f"{RECORDS}[^@]*@[^/]+/{COPY}".encode())
 
 
@@ -53,7 +53,7 @@ async def find_verdicts(
     machine: StateMachine,
     keys: KeyRange,
     may_read: Callable[[KeyRange], bool],
-    is_connected: Callable[[bytes], bool | None] = lambda _: False,
+    is_connected: Callable[[str], bool | None] = lambda _: False,
 ) -> list[Verdict]:
     """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once.
 
@@ -62,43 +62,9 @@ async def find_verdicts(
     found = [each async for each in _stored_verdicts(machine, keys, may_read)]
     verdicts = await _reports(machine, [(name, stored) for _, name, stored in found], may_read)
     return [
-        replace(verdict, is_connected=is_connected(key))
+        replace(verdict, is_connected=is_connected(key.decode(errors="replace")))
         for (key, _, _), verdict in zip(found, verdicts, strict=True)
     ]
-
-
-async def find_first_rejections(
-    machine: StateMachine,
-    revision: int,
-    is_selected: Callable[[str], bool],
-    may_read: Callable[[KeyRange], bool],
-) -> list[Verdict]:
-    """Return a verdict of each record that rejects a selected prefix now.
-
-    It is the record's first rejection at or after ``revision``, or else its newest. Later ones
-    include further writes, which hide the cause. The caller must be allowed to read a key of each
-    prefix.
-    """
-    found = []
-    async for key, name, stored in _stored_verdicts(machine, EVERYTHING, lambda _: True):
-        if stored.problems and is_selected(name.prefix):
-            found.append((name, _first_rejection(machine, key, stored, revision)))
-            await asyncio.sleep(0)  # Many records must not stall the event loop.
-    return await _reports(machine, found, may_read)
-
-
-def _first_rejection(
-    machine: StateMachine, key: bytes, newest: StoredVerdict, revision: int
-) -> StoredVerdict:
-    first = newest
-    for change in machine.history_of(single_key(key)).changes_of_key(0, _EARLIER_VERDICTS_MAX):
-        stored = None if change.record is None else _decoded(change.record)
-        if stored is None or not stored.problems or stored.revision < revision:
-            break
-        if stored.valid_revision != newest.valid_revision:
-            break
-        first = stored
-    return first
 
 
 async def _reports(
@@ -132,7 +98,7 @@ async def _reports(
 async def _stored_verdicts(
     machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
 ) -> AsyncIterator[tuple[bytes, RecordName, StoredVerdict]]:
-    async for key, record in scan(machine, prefix_range(RECORDS.encode())):
+    async for key, record in scan(machine, prefix_range(_RECORDS)):
         if (name := parse_verdict_key(key.decode(errors="replace"))) is None:
             continue
         settings = prefix_range(name.prefix.encode())
@@ -150,21 +116,31 @@ def _decoded(record: Record) -> StoredVerdict | None:
         return None  # No mirror wrote this, and a running one will replace it.
 
 
+def is_record_key(key: bytes) -> bool:
+    """Return whether a key belongs to a mirror's record, so that it is no setting."""
+    return key.startswith(_RECORDS) and is_record(key.decode(errors="replace"))
+
+
+def _sampled_verdicts(machine: StateMachine) -> Iterator[tuple[str, RecordName, Record]]:
+    """Yield as many stored verdicts as can be read without a pause."""
+    steps = islice(_steps(machine, prefix_range(_RECORDS)), _SAMPLED_STEPS_MAX)
+    texts = ((key.decode(errors="replace"), record) for step in steps for key, record in step)
+    named = ((key, name, record) for key, record in texts if (name := parse_verdict_key(key)))
+    return islice(named, _SAMPLED_VERDICTS_MAX)
+
+
+def stored_records(machine: StateMachine) -> frozenset[str]:
+    """Return the keys of the stored verdicts."""
+    return frozenset(key for key, _, _ in _sampled_verdicts(machine))
+
+
 def count_rejections(machine: StateMachine) -> list[tuple[tuple[str, str], int]]:
-    """Count the verdicts that reject or cannot check, by prefix and application, highest first."""
+    """Count the verdicts that reject, by prefix and application, highest first."""
     counts: dict[tuple[str, str], int] = {}
-    steps = islice(_steps(machine, prefix_range(RECORDS.encode())), _SAMPLED_STEPS_MAX)
-    named = (
-        (name, record)
-        for step in steps
-        for key, record in step
-        if (name := parse_verdict_key(key.decode(errors="replace")))
-    )
-    for name, record in islice(named, _SAMPLED_VERDICTS_MAX):
+    for _, name, record in _sampled_verdicts(machine):
         if (stored := _decoded(record)) is not None:
             labels = name.prefix, name.application
-            ignores_changes = bool(stored.problems) or stored.unchecked_revision > stored.revision
-            counts[labels] = counts.get(labels, 0) + ignores_changes
+            counts[labels] = counts.get(labels, 0) + bool(stored.problems)
     return sorted(counts.items(), key=lambda item: -item[1])[:REJECTIONS_MAX]
 
 
@@ -209,7 +185,7 @@ async def _summarize(machine: StateMachine, prefix: str) -> _Summary:
     newest_revision = 0
     key_count = 0
     async for key, record in scan(machine, prefix_range(prefix.encode())):
-        if not is_record(key.decode(errors="replace")):
+        if not is_record_key(key):
             newest_revision = max(newest_revision, record.mod_revision)
             key_count += 1
     return _Summary(newest_revision, key_count)
