@@ -9,6 +9,9 @@ Instead, the template runs a second time, on a *probe*: a copy of the settings i
 characters of each registration are replaced by a mark of its own. Both filters remove marks, so a
 mark in the output identifies a registration that was printed without them.
 
+Marks can change what the template selects, for example the first of some sorted names. So if the
+probe has no marks in its output, but prints fewer special characters, all suspects are left out.
+
 Only characters that the first run has printed are replaced. So a template can still split a text at
 ``;``, and the usual one needs no second run.
 """
@@ -25,8 +28,9 @@ _MARKS = range(0xF0000, 0x110000)  # Unicode's planes for private use
 _MARK = re.compile(f"[{chr(_MARKS[0])}-{chr(_MARKS[-1])}]")
 
 
-def without_marks(text: str) -> str:
-    return _MARK.sub("_", text)
+def neutralized(text: str) -> str:
+    """Return what ``tojson`` and ``safe`` print in a probe."""
+    return SPECIAL.sub("_", _MARK.sub("_", text))
 
 
 class Probe:

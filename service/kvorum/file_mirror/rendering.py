@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
 from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX
@@ -25,6 +26,8 @@ if TYPE_CHECKING:  # A dataclass reads its annotations, which would load lazy im
     from kvorum.file_mirror.templates import Template
 
 FORMATS = ("json", "yaml", "env")
+_PROBES_MAX = 3
+"""Leaving one registration out can make a template print the next, so the search needs an end."""
 _UNSAFE = "the template prints its semicolon, brace, quote or backslash without tojson or safe"
 
 
@@ -49,14 +52,15 @@ class Renderer:
         """
         kept = list(items)
         warnings: list[Remark] = []
-        while True:
+        for round_number in count():
             document = self._document(kept)
             if isinstance(self.form, str):
                 text = _formatted(document, self.form, warnings)
                 break
             registered = {self._path_of(item): item for item in kept if is_registration(item)}
+            paths = [path for path in registered if path in document.paths]
             with cpu_limit(VALIDATION_CPU_S):
-                text, unsafe = self.form.render(document, filter(document.paths.get, registered))
+                text, unsafe = self.form.render(document, paths, probes=round_number < _PROBES_MAX)
             if not unsafe:
                 break
             keys = {registered[path].key for path in unsafe}

@@ -4,10 +4,11 @@ Jinja2's messages can quote a value, so a problem names only a line and a kind o
 """
 
 import re
-from collections.abc import Callable, Iterable
+from collections import Counter
+from collections.abc import Iterable
 from pathlib import Path
 from traceback import walk_tb
-from typing import Any
+from typing import NamedTuple
 
 import jinja2
 from jinja2 import TemplateSyntaxError, UndefinedError
@@ -16,7 +17,7 @@ from jinja2.exceptions import SecurityError
 from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX
 from kvorum.bulk.settings_types.documents import Document, InvalidSettings
 from kvorum.client.typed_settings.key_tree import KeyPath
-from kvorum.file_mirror.injection import SPECIAL, Probe, without_marks
+from kvorum.file_mirror.injection import SPECIAL, Probe, neutralized
 from kvorum.file_mirror.template_language import Misuse, compiled, generate
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.reporting import InvalidOption
@@ -28,6 +29,12 @@ TEMPLATE_BYTES_MAX = 1 << 20
 _FRAME_NAME = "<template>"
 
 
+class _Output(NamedTuple):
+    text: str
+    special: Counter[str]
+    """The special characters of the printed values."""
+
+
 class Template:
     """The template in a file. Raises ``InvalidOption`` if that is unreadable or invalid."""
 
@@ -36,7 +43,7 @@ class Template:
             with path.open("rb") as file:
                 self.text = decoded(read_at_most(file, TEMPLATE_BYTES_MAX))
             self._template = compiled(self.text)
-            self._for_probes = compiled(self.text, on_quote=without_marks)
+            self._for_probes = compiled(self.text, on_quote=neutralized)
         except OSError as error:
             reason = error.strerror or str(error)
         except UnicodeDecodeError:
@@ -50,33 +57,37 @@ class Template:
         raise InvalidOption(printable(f"cannot use the template {path}: {reason}"))
 
     def render(
-        self, document: Document, registrations: Iterable[KeyPath]
+        self, document: Document, registrations: Iterable[KeyPath], *, probes: bool
     ) -> tuple[str, list[KeyPath]]:
-        """Return the text and its unsafe registrations, or raise ``InvalidSettings``."""
-        printed: set[str] = set()
+        """Return the text and its unsafe registrations, or raise ``InvalidSettings``.
 
-        def note(text: str) -> None:
-            printed.update(SPECIAL.findall(text))
+        Without ``probes``, all are unsafe that have a special character which was printed.
+        """
+        output = self._output(self._template, document, document.settings)
+        probe = Probe(document, registrations, set(output.special))
+        if probes and probe.suspects:
+            return output.text, self._unsafe(document, probe)
+        return output.text, probe.suspects
 
-        text = self._output(self._template, document, document.settings, note)
-        probe = Probe(document, registrations, printed)
-        if not probe.suspects:
-            return text, []
+    def _unsafe(self, document: Document, probe: Probe) -> list[KeyPath]:
         try:
-            output = self._output(self._for_probes, document, probe.settings(), len)
+            marked = self._output(self._for_probes, document, probe.settings())
+            if culprits := probe.culprits(marked.text):
+                return culprits
+            unmarked = self._output(self._for_probes, document, document.settings)
         except InvalidSettings:  # The template depends on those characters, so nothing is proven.
-            return text, probe.suspects
-        return text, probe.culprits(output)
+            return probe.suspects
+        return [] if unmarked.special <= marked.special else probe.suspects
 
-    def _output(
-        self,
-        template: jinja2.Template,
-        document: Document,
-        settings: Any,
-        on_print: Callable[[str], object],
-    ) -> str:
+    def _output(self, template: jinja2.Template, document: Document, settings: object) -> _Output:
         parts = []
         characters = 0
+        special = Counter[str]()
+
+        def on_print(text: str) -> None:
+            if found := SPECIAL.findall(text):
+                special.update(found)
+
         try:
             for part in generate(template, settings, on_print):
                 parts.append(part)
@@ -85,7 +96,7 @@ class Template:
         except Exception as error:  # noqa: BLE001 - a template can raise anything
             text = f"{_place_of(error)} {self._reason(error)}"
             raise InvalidSettings([Remark(document.prefix, printable(text))]) from None
-        return "".join(parts)
+        return _Output("".join(parts), special)
 
     def _reason(self, error: Exception) -> str:
         if isinstance(error, Misuse):

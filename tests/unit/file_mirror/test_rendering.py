@@ -3,6 +3,7 @@
 import json
 import random
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 import yaml
@@ -197,6 +198,8 @@ def with_registration(folder: Path, expression: str, name: str, value: object) -
         ("('at ' ~ v | lower).split(':')[0][:9]", "bad", "EVIL;:80"),
         ("v | safe ~ v", "bad", "evil;"),
         ("[v, v] | join('\n' | safe)", "bad", "evil;"),
+        ("v if v is string else v.values() | join", "bad", {"x;": "evil;{", "x{": "b:2"}),
+        ("[v, 'z'] | min", "bad", ";evil"),
         ("v if v == 'a:1' else {'evil;': v}[v]", "bad", "evil;"),
     ],
 )
@@ -225,6 +228,16 @@ def test_special_characters_that_are_quoted_or_not_printed_are_harmless(
 ) -> None:
     content, warnings = with_registration(tmp_path, expression, name, value)
     assert (content.decode().endswith(f";{line};"), warnings) == (True, [])
+
+
+def test_the_search_for_unsafe_registrations_takes_few_rounds(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    form = template_of(tmp_path, "{{ settings.values() | first }}")
+    monkeypatch.setattr(form, "render", render := Mock(wraps=form.render))
+    items = [KeyValue(f"app/{number}", b'";"', 1, 1, 1, "7") for number in range(50)]
+    content, warnings = Renderer("app/", form).render([*items, *items_of({"z": "1"})])
+    assert (content, len(warnings), render.call_count) == (b"1", 50, 5)
 
 
 def test_an_env_value_that_a_reader_misreads_causes_a_warning() -> None:
