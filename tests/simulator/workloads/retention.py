@@ -30,7 +30,7 @@ from kvorum.mvcc.commands import (
     SetRetention,
     WriteOp,
 )
-from kvorum.mvcc.format_level import RETENTION_LEVEL
+from kvorum.mvcc.format_level import RETENTION_LEVEL, TEAMS_LEVEL
 from kvorum.mvcc.types import (
     KeyRange,
     Outcome,
