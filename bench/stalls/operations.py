@@ -16,6 +16,7 @@ from kvorum.etcd.api import METHODS
 from kvorum.etcd.convert import lease_id
 from kvorum.etcd.gateway import ROUTES
 from kvorum.node.options import TXN_OPS_MAX
+from kvorum.schemas.checks import CHECK_OPERATIONS_MAX
 from kvorum.schemas.quotas import CHECKED_WRITES_MAX
 
 FEW = 3
@@ -129,6 +130,10 @@ def _rest_keys() -> Iterator[Operation]:
     yield _fixed("checkRoom", Rest("POST", "/quotas/check", body), FEW)
     yield _fixed("removeQuota", Rest("DELETE", "/quotas?prefix=batch/"), errors=("404",))
     yield _get("listVerdicts", "/verdicts?prefix=keys/")
+    # No mirror runs, so these two measure only the node's own work.
+    checked = [{"put": {"key": f"checked/{at}", "value": 1}} for at in range(CHECK_OPERATIONS_MAX)]
+    yield _fixed("checkChange", Rest("POST", "/checks", {"operations": checked}), FEW)
+    yield _get("listMirrors", "/mirrors?prefix=keys/")
     yield _get("keyUsage", "/usage?prefix=keys/", 1)
     yield Operation(
         "txn", lambda n: Rest("POST", "/txn", {"compare": compare, "then": puts(n)}), SOME
@@ -406,9 +411,6 @@ def _reverts(remark: str) -> Iterator[Operation]:
     """Yield the first page of the last write's revert, which reads and checks all of its keys."""
     target = f"/changesets/{LAST_REVISION}/revert"
     yield _get(f"previewRevert ({remark})", target, FEW)
-    take_back = f"/changesets/{LAST_REVISION}/take-back"  # It is declined, and writes no key.
-    yield _get(f"previewTakeBack ({remark})", take_back, FEW)
-    yield _fixed(f"takeBackChangeset ({remark})", Rest("POST", take_back), 0)
     yield _fixed(f"revertChangeset ({remark})", Rest("POST", target), 0)
 
 
