@@ -13566,12 +13566,6 @@ components:
           $ref: '#/components/schemas/VerdictIsConnected'
           description: 'With `X-Kvorum-Connections`: whether a mirror that gives this verdict has a watch
             open. Null if a member has not responded. False without that header.'
-        cannotCheck:
-          $ref: '#/components/schemas/VerdictCannotCheck'
-          description: Whether its check does not work, so that it withholds newer settings.
-        uncheckedRevision:
-          $ref: '#/components/schemas/VerdictUncheckedRevision'
-          description: 'With `cannotCheck`: the last revision that it has tried to check.'
         user:
           $ref: '#/components/schemas/VerdictUser'
           description: The user of a `kvorum mirror`, as the mirror reports it.
@@ -13585,10 +13579,6 @@ components:
       - isCurrent
       - problems
       - warnings
-    VerdictCannotCheck:
-      description: Whether its check does not work, so that it withholds newer settings.
-      type: boolean
-      default: false
     VerdictChangesets:
       description: 'If rejected: those after `validRevision`, up to `revision`. Newest first.'
       type: array
@@ -13620,11 +13610,6 @@ components:
       description: The type's module and name. Empty if the record has none.
       type: string
       default: ''
-    VerdictUncheckedRevision:
-      description: 'With `cannotCheck`: the last revision that it has tried to check.'
-      type: integer
-      default: 0
-      format: int64
     VerdictUser:
       description: The user of a `kvorum mirror`, as the mirror reports it.
       type: string

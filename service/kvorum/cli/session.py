@@ -23,6 +23,7 @@ TIMEOUT_S = 10.0
 """The default timeout of a request, including retries."""
 UNREACHED_S = 3.0
 """The default time after which a request fails if no endpoint has been reachable."""
+_PROGRESS_S = 10
 
 type Run[Declared: CommandArguments] = Callable[[Declared, Console], int]
 type Outcome = Result | int | None
@@ -74,6 +75,38 @@ def with_client[Connected: ClientArguments](
             return work(client, arguments, console)
 
     return reports_errors(run)
+
+
+def with_writer[Connected: ClientArguments](
+    work: Callable[[ToolClient, Connected, Console], Outcome],
+) -> Run[Connected]:
+    """Decorate a command like ``with_client``, and prepare that client for writes of keys."""
+
+    @wraps(work)
+    def run(client: ToolClient, arguments: Connected, console: Console) -> Outcome:
+        ask_applications(client, arguments, console)
+        return work(client, arguments, console)
+
+    return with_client(run)
+
+
+def ask_applications(client: ToolClient, arguments: CommandArguments, console: Console) -> None:
+    """Let a client's writes wait for slow checks, or skip all checks with --keep-rejected."""
+    checks = client.checks
+    next_progress_s = 0.0
+
+    def show_progress(waited_s: float) -> None:
+        nonlocal next_progress_s
+        if (now_s := client.executor.clock()) >= next_progress_s:
+            next_progress_s = now_s + _PROGRESS_S
+            console.warn(
+                "waiting for the node, or for an application's check of this change "
+                f"({waited_s:.0f} of {checks.wait_s:.0f} s)"
+            )
+
+    checks.mode = "skip" if arguments.keep_rejected else "wait"
+    if arguments.output != "json":  # Otherwise an error would not be alone on stderr.
+        checks.on_wait = show_progress
 
 
 def reports_errors[Declared: CommandArguments](

@@ -23,8 +23,6 @@ COPY = "copy/"
 VERDICT = "verdict/"
 FILE_RELEASE = "mirror"
 """The release in the record of every ``kvorum mirror``, whose application is its user."""
-CONNECTED_WAIT_S = 90
-"""The longest that a writer waits for the verdict of a mirror that is connected."""
 VERDICT_KEY_HEADER = "X-Kvorum-Verdict-Key"
 CONNECTIONS_HEADER = "X-Kvorum-Connections"
 
@@ -59,10 +57,6 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     The settings are unchanged since ``revision`` if none is newer and there are ``key_count``.
     ``digest`` identifies them among workers. ``copy_revision`` and ``copy_digest`` identify the
     newest copy that was complete after this write.
-
-    A mirror whose check does not work names the revision of the newer settings in
-    ``unchecked_revision``. The other fields then still describe its last verdict, whose
-    ``revision`` is 0 if there was none.
     """
 
     revision: int
@@ -75,7 +69,6 @@ class StoredVerdict(Struct, frozen=True, rename="camel", omit_defaults=True):
     digest: int = 0
     copy_revision: int = 0
     copy_digest: int = 0
-    unchecked_revision: int = 0
     user: str = ""
 
 
@@ -122,20 +115,9 @@ class Verdict(Struct, frozen=True, rename="camel"):
             "has a watch open. Null if a member has not responded. False without that header."
         ),
     ] = False
-    cannot_check: Annotated[
-        bool,
-        Meta(description="Whether its check does not work, so that it withholds newer settings."),
-    ] = False
-    unchecked_revision: Annotated[
-        int, Meta(description="With `cannotCheck`: the last revision that it has tried to check.")
-    ] = 0
     user: Annotated[
         str, Meta(description="The user of a `kvorum mirror`, as the mirror reports it.")
     ] = ""
-
-    def is_caused_by(self, changeset: int) -> bool:
-        """Return whether a changeset is the only write between valid and rejected settings."""
-        return self.has_all_changesets and [each.number for each in self.changesets] == [changeset]
 
 
 class RecordName(NamedTuple):

@@ -26,7 +26,6 @@ from kvorum.cli.changes.previews import (
 from kvorum.cli.credentials import password_file_of
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.mirrors.writes import (
-    ask_applications,
     await_rollout,
     report_dry_run,
     report_standing,
@@ -40,7 +39,7 @@ from kvorum.cli.parsers.changes import (
     replaces,
 )
 from kvorum.cli.progress import ConsoleReporter
-from kvorum.cli.session import options_of, reports_errors
+from kvorum.cli.session import ask_applications, options_of, reports_errors
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import Full

@@ -18,7 +18,7 @@ from kvorum.cli.changes.previews import change_fields, change_lines, confirm, le
 from kvorum.cli.credentials import first_line, prompt_password
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.mirrors.rollout import RolloutWait
-from kvorum.cli.mirrors.writes import ask_applications, report_dry_run
+from kvorum.cli.mirrors.writes import report_dry_run
 from kvorum.cli.mirrors.written_keys import WrittenKeys
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import Result, counted, json_block
@@ -29,7 +29,7 @@ from kvorum.cli.parsers.changes import (
     MigrationArguments,
 )
 from kvorum.cli.progress import ConsoleReporter
-from kvorum.cli.session import options_of, timeout_of
+from kvorum.cli.session import ask_applications, options_of, timeout_of
 from kvorum.cli.shell_commands import option, prefix_problem
 from kvorum.cli.signals import ENDING, Interrupted, handling
 from kvorum.cli.stdio import Console, Exit

@@ -9,10 +9,11 @@ from kvorum.bulk.key_changes import KINDS, KeyChange, SentKeys
 from kvorum.bulk.writing.batching import OPERATIONS_MAX
 from kvorum.cli.changes.previews import change_fields, confirm, show_preview, shows_values
 from kvorum.cli.errors import CommandFailed
-from kvorum.cli.mirrors.writes import await_rollout, report_dry_run, with_writer
+from kvorum.cli.mirrors.writes import await_rollout, report_dry_run
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, counted, json_block_from_list, printable
 from kvorum.cli.parsers.changes import RevertArguments
+from kvorum.cli.session import with_writer
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import Compacted
 from kvorum.client.tool_client import ToolClient

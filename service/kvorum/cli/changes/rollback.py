@@ -28,12 +28,13 @@ from kvorum.cli.changes.previews import (
 )
 from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint
-from kvorum.cli.mirrors.writes import await_rollout, report_dry_run, with_writer
+from kvorum.cli.mirrors.writes import await_rollout, report_dry_run
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import counted, json_block_with_list, printable
 from kvorum.cli.parsers.backup_selection import BackupSelection
 from kvorum.cli.parsers.changes import RollbackArguments
 from kvorum.cli.progress import ConsoleReporter
+from kvorum.cli.session import with_writer
 from kvorum.cli.shell_commands import check_prefix
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.tool_client import ToolClient

@@ -16,7 +16,7 @@ from kvorum.cli.errors import CommandFailed
 from kvorum.cli.keys.encodings import StoredEncodings
 from kvorum.cli.keys.starred_prefixes import check_starred
 from kvorum.cli.keys.values import from_word, given, new_value, read_value, text_of
-from kvorum.cli.mirrors.writes import await_rollout, with_writer
+from kvorum.cli.mirrors.writes import await_rollout
 from kvorum.cli.output import (
     Result,
     as_fields,
@@ -39,7 +39,7 @@ from kvorum.cli.parsers.keys import (
     PutArguments,
     WatchArguments,
 )
-from kvorum.cli.session import note_replay, send, with_client
+from kvorum.cli.session import note_replay, send, with_client, with_writer
 from kvorum.cli.signals import graceful_termination
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError, NotFound, PermissionDenied, ValueMismatch

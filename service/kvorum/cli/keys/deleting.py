@@ -9,12 +9,12 @@ from kvorum.bulk.writing.journal import current_revision
 from kvorum.bulk.writing.whole_check import check_dry_run, checked_whole
 from kvorum.cli.errors import CommandFailed, report
 from kvorum.cli.keys.commands import key_not_found_error, prefix_hint, show_written
-from kvorum.cli.mirrors.writes import await_rollout, report_dry_run, with_writer
+from kvorum.cli.mirrors.writes import await_rollout, report_dry_run
 from kvorum.cli.multi_write import MultiWrite
 from kvorum.cli.output import LISTED_MAX, Result, counted, json_block_from_list, printable
 from kvorum.cli.parsers.keys import DeleteArguments
 from kvorum.cli.progress import ConsoleReporter
-from kvorum.cli.session import note_replay
+from kvorum.cli.session import note_replay, with_writer
 from kvorum.cli.shell_commands import check_prefix, option
 from kvorum.cli.stdio import Console, Exit, Unprintable
 from kvorum.client.errors import NotFound, Refused

@@ -18,11 +18,11 @@ from kvorum.cli.keys.txn_syntax import (
     parse_txn,
 )
 from kvorum.cli.keys.values import read_file, read_stdin, text_of
-from kvorum.cli.mirrors.writes import await_rollout, with_writer
+from kvorum.cli.mirrors.writes import await_rollout
 from kvorum.cli.output import as_fields, json_block, printable, printable_key, value_text
 from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.parsers.keys import TxnArguments
-from kvorum.cli.session import note_replay
+from kvorum.cli.session import note_replay, with_writer
 from kvorum.cli.stdio import Console, Exit
 from kvorum.client.errors import ClientError
 from kvorum.client.model import OpResult, TxnResult

@@ -68,8 +68,6 @@ def _release_notes(release: MirrorGroup, invocation: Invocation) -> Iterator[str
         yield from texts.rejection_lines(release, invocation)
     if release.kind is GroupKind.UNASKED:
         yield f"{_title(release)} cannot be asked before a write: {texts.UNASKED_REASON}"
-        if InstanceState.CANNOT_CHECK in release.counts:
-            yield f"{_title(release)} {texts.CANNOT_CHECK}"
 
 
 def status_notes(client: ToolClient, invocation: Invocation) -> list[str]:

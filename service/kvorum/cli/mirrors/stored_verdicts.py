@@ -23,7 +23,7 @@ from kvorum.schemas.instances import (
     RejectedKey,
     Rollout,
 )
-from kvorum.schemas.verdicts import CONNECTIONS_HEADER, Verdict
+from kvorum.schemas.verdicts import CONNECTIONS_HEADER, FILE_RELEASE, Verdict
 from kvorum.util.text import printable
 
 _POLL_S = 0.1
@@ -110,20 +110,20 @@ def _stands_for(stored: Verdict | MirrorGroup, group: MirrorGroup) -> bool:
 def _state_of(verdict: Verdict, revision: int) -> InstanceState:
     if verdict.is_current or 0 < revision <= verdict.revision:
         return InstanceState.IN_FORCE if verdict.is_accepted else InstanceState.REJECTS
-    if verdict.cannot_check and revision <= verdict.unchecked_revision:
-        return InstanceState.CANNOT_CHECK
     return InstanceState.SILENT
 
 
 def _group_of(verdict: Verdict, revision: int, *, may_run: bool) -> MirrorGroup:
     state = _state_of(verdict, revision)
-    user = f" (user {verdict.user})" if verdict.user not in ("", verdict.application) else ""
+    name = f"{verdict.application} {verdict.release}"
+    if verdict.release == FILE_RELEASE:
+        name = f"kvorum mirror of {verdict.application}"
     problems = [
         RejectedKey(each.key, each.text, _cause_of(each.key, verdict)) for each in verdict.problems
     ]
     return MirrorGroup(
         prefix=verdict.prefix,
-        name=f"{verdict.application} {verdict.release}{user}",
+        name=name,
         kind=GroupKind.UNASKED,
         counts={state: 1} if may_run or state is not InstanceState.SILENT else {},
         application=verdict.application,

@@ -35,7 +35,6 @@ STATE_TEXTS = {
     InstanceState.NO_ACCESS: "may no longer read the settings",
 }
 UNASKED_REASON = "its client or its node is older than 0.18.0, or the node has too many instances"
-CANNOT_CHECK = "cannot check the settings, and ignores changes until its check works"
 
 _CHECK_TEXTS = {
     CheckState.ACCEPTED: "accepts this change",
@@ -107,8 +106,6 @@ def _verdict_summary(release: MirrorGroup) -> str:
     """Word the stored verdicts of a release that has no instances."""
     if InstanceState.REJECTS in release.counts:
         return "rejects the settings"
-    if InstanceState.CANNOT_CHECK in release.counts:
-        return CANNOT_CHECK
     if InstanceState.SILENT in release.counts:
         return "has given no verdict, although it runs or may run"
     if release.counts:

@@ -1,17 +1,15 @@
-"""What every command that writes keys does before and after its writes.
+"""What every command that writes keys does after its writes, or its dry run.
 
 The node asks the running applications before it stores a change, and a refusal is an ordinary error
 of the client. Afterwards, the command waits until the change is in force. A write that no mirror
 follows needs no further request, and none of the other modules of this package.
 """
 
-from collections.abc import Callable, Collection
+from collections.abc import Collection
 from contextlib import suppress
-from functools import wraps
 
 from kvorum.cli.errors import dry_run_refusal
-from kvorum.cli.parsers.common import ClientArguments, CommandArguments
-from kvorum.cli.session import Outcome, Run, with_client
+from kvorum.cli.parsers.common import CommandArguments
 from kvorum.cli.stdio import Console
 from kvorum.client.tool_client import ToolClient
 from kvorum.util.text import printable
@@ -19,40 +17,6 @@ lazy from kvorum.cli.mirrors.rollout import RolloutWait
 lazy from kvorum.cli.mirrors.texts import check_lines
 lazy from kvorum.cli.mirrors.written_keys import WrittenKeys
 lazy from kvorum.schemas.checks import CheckReport, CheckState
-
-_PROGRESS_S = 10
-
-
-def with_writer[Connected: ClientArguments](
-    work: Callable[[ToolClient, Connected, Console], Outcome],
-) -> Run[Connected]:
-    """Decorate a command like ``with_client``, and prepare that client for writes of keys."""
-
-    @wraps(work)
-    def run(client: ToolClient, arguments: Connected, console: Console) -> Outcome:
-        ask_applications(client, arguments, console)
-        return work(client, arguments, console)
-
-    return with_client(run)
-
-
-def ask_applications(client: ToolClient, arguments: CommandArguments, console: Console) -> None:
-    """Let a client's writes wait for slow checks, or skip all checks with --keep-rejected."""
-    checks = client.checks
-    next_progress_s = 0.0
-
-    def show_progress(waited_s: float) -> None:
-        nonlocal next_progress_s
-        if (now_s := client.executor.clock()) >= next_progress_s:
-            next_progress_s = now_s + _PROGRESS_S
-            console.warn(
-                "waiting for the node, or for an application's check of this change "
-                f"({waited_s:.0f} of {checks.wait_s:.0f} s)"
-            )
-
-    checks.mode = "skip" if arguments.keep_rejected else "wait"
-    if arguments.output != "json":  # Otherwise an error would not be alone on stderr.
-        checks.on_wait = show_progress
 
 
 def await_rollout(

@@ -161,7 +161,6 @@ def _report(
         return [remark.for_display() for remark in remarks if is_readable(remark.key)]
 
     may_read_all = may_read(prefix_range(name.prefix.encode()))
-    cannot_check = not is_current and stored.unchecked_revision > stored.revision
     return Verdict(
         prefix=name.prefix,
         application=printable(name.application),
@@ -175,8 +174,6 @@ def _report(
         warnings=readable(stored.warnings),
         omitted_problems=stored.omitted_problems if may_read_all else 0,
         omitted_warnings=stored.omitted_warnings if may_read_all else 0,
-        cannot_check=cannot_check,
-        unchecked_revision=stored.unchecked_revision if cannot_check else 0,
         user=printable(stored.user),
     )
 

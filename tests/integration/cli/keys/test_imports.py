@@ -70,13 +70,13 @@ def own(modules: set[str]) -> list[str]:
     ("line", "own_max", "others_max", "needed"),
     [
         ("get imports/k", 54, 71, ""),
-        ("put imports/k 1", 65, 73, ""),
-        ("del imports/k", 65, 73, ""),
-        ("ls imports/", 61, 72, ""),
-        ("txn", 68, 78, "json"),
+        ("put imports/k 1", 60, 71, ""),
+        ("del imports/k", 60, 71, ""),
+        ("ls imports/", 62, 72, ""),
+        ("txn", 63, 76, "json"),
         ("lease grant 5s", 57, 74, ""),
-        ("lock imports -- true", 66, 86, "hashlib subprocess"),
-        ("status", 68, 84, "logging"),
+        ("lock imports -- true", 67, 86, "hashlib subprocess"),
+        ("status", 72, 84, "logging"),
         ("export --prefix imports/ keys.jsonl", 82, 80, "pathlib"),
         ("snapshot save backup", 84, 88, "pathlib"),
     ],
@@ -122,4 +122,4 @@ def test_a_program_loads_only_the_features_that_it_uses(
     loaded = modules_of(program, node.url, directory=tmp_path)
     assert not loaded & SLOW
     assert not [name for name in own(loaded) if name.endswith((".claims", ".users"))]
-    assert len(own(loaded)) <= 57
+    assert len(own(loaded)) <= 58

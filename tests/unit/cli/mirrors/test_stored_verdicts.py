@@ -12,7 +12,6 @@ from tests.unit.cli.mirrors.scripted_node import SHOP, Node
 STOPPED = Verdict("shop/", "shop", "v41", 7, 7, True, False, [], [])
 CONNECTED = replace(STOPPED, is_connected=True)
 UNKNOWN = replace(STOPPED, is_connected=None)
-BROKEN = replace(CONNECTED, cannot_check=True, unchecked_revision=8)
 ACCEPTED = replace(STOPPED, revision=8, is_current=True)
 REJECTED = replace(ACCEPTED, is_accepted=False, problems=[Remark("shop/rate", "rate is invalid")])
 UNASKED = MirrorGroup("shop/", "shop v41", GroupKind.UNASKED, {}, [], "shop", "v41")
@@ -38,7 +37,6 @@ def mixed(node: Node, request: pytest.FixtureRequest) -> Node:
     [
         (ACCEPTED, 0, 0, "shop v41: accepts the settings"),
         (REJECTED, 0, 7, "rate is invalid"),
-        (BROKEN, 0, 9, "cannot check"),
         (STOPPED, 2, 0, "warning: shop v41: has given no verdict, and seems to have stopped"),
         (UNKNOWN, 5, 9, "has given no verdict, although it runs or may run"),
         (CONNECTED, 35, 9, "waiting for the verdict of shop v41 (2 s)"),
@@ -59,7 +57,6 @@ def test_the_verdict_decides_within_a_limit(
         (CONNECTED, REJECTED, 7),
         (CONNECTED, STOPPED, 9),  # The write may have crashed it.
         (UNKNOWN, STOPPED, 0),
-        (replace(BROKEN, revision=6, unchecked_revision=7), ACCEPTED, 0),
     ],
 )
 def test_the_wait_ends_with_the_verdict_or_the_mirror(

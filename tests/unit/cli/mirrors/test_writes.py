@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.cli.arguments import parse
-from kvorum.cli.mirrors.writes import ask_applications
+from kvorum.cli.session import ask_applications
 from kvorum.cli.stdio import Console
 from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.checks import ApplicationResult, CheckReport, CheckState

@@ -57,7 +57,8 @@ async def test_a_rejection_lists_the_changesets_up_to_its_own_revision(bench: Se
     [verdict] = await listed(bench)
     assert (verdict.type, verdict.omitted_problems, verdict.is_current) == ("Web", 7, False)
     assert verdict.problems[0].text == r"a\x1b is invalid"
-    assert verdict.is_caused_by(cause)
+    assert verdict.has_all_changesets
+    assert [each.number for each in verdict.changesets] == [cause]
 
 
 async def test_every_write_in_the_span_counts(
@@ -102,20 +103,19 @@ async def test_a_caller_learns_nothing_about_other_keys(bench: ServiceBench) -> 
     assert not verdict.has_all_changesets
 
 
-def accept_earlier(bench: ServiceBench, **state: int) -> None:
-    """Store an acceptance of the settings before the last write, with a newer state."""
+def accept_earlier(bench: ServiceBench) -> None:
+    """Store an acceptance of the settings before the last write."""
     revision = bench.machine.store.revision - 1
-    stored = StoredVerdict(revision, 1, revision, [], [], user="web\x1b", **state)
+    stored = StoredVerdict(revision, 1, revision, [], [], user="web\x1b")
     key = b"_mirrors/app/@web/verdict/mirror/@t/"
     apply(bench, Put(uuid4().hex, key, msgspec.json.encode(stored), ttl_ms=300_000))
 
 
-async def test_a_broken_check_is_reported_beside_the_last_verdict(bench: ServiceBench) -> None:
-    accept_earlier(bench, unchecked_revision=bench.machine.store.revision)
+async def test_an_earlier_verdict_is_not_current(bench: ServiceBench) -> None:
+    accept_earlier(bench)
     [verdict] = await listed(bench)
-    assert verdict.cannot_check
     assert (verdict.is_accepted, verdict.is_current, verdict.user) == (True, False, r"web\x1b")
-    assert verdicts.count_rejections(bench.machine) == [(("app/", "web"), 1)]
+    assert verdicts.count_rejections(bench.machine) == [(("app/", "web"), 0)]
 
 
 async def test_a_mirror_is_connected_until_its_last_watch_ends(bench: ServiceBench) -> None:
