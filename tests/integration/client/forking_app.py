@@ -34,7 +34,8 @@ elif PATCH == "by module":
     gevent.get_hub()  # With the imports done, the child has patched long before the timer expires.
 
 kv = Client(URL)
-settings = kv.mirror(f"{PREFIX}/settings").start(wait_s=60)
+settings = kv.mirror(f"{PREFIX}/settings", type=dict[str, int], application=("shop", "v1"))
+settings.start(wait_s=60)
 settings.on_change(lambda new: kv.put(f"{PREFIX}/seen/{os.getpid()}", new))
 kv.register(lambda: f"{PREFIX}/workers/{os.getpid()}", "up", ttl_s=60).start(wait_s=60)
 kv.register(f"{PREFIX}/host", "up", ttl_s=60).start(wait_s=60)

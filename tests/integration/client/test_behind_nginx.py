@@ -1,4 +1,4 @@
-"""Concurrent calls work behind nginx, joined or not."""
+"""Concurrent calls, joined or not, and the checks of a mirror work behind nginx."""
 
 import asyncio
 import re
@@ -10,10 +10,11 @@ from urllib.parse import quote
 import httpx
 import pytest
 
-from kvorum.client import AsyncClient, PermissionDenied
-from tests.support.net.nginx import HOST, nginx, running_nginx
+from kvorum.client import AsyncClient, Client, PermissionDenied, SettingsRejected
+from tests.support.net.nginx import HOST, PATH, nginx, running_nginx
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
+from tests.support.wait import eventually
 
 pytestmark = pytest.mark.deploy
 
@@ -86,6 +87,28 @@ def test_the_manuals_configuration_passes_the_longest_keys(
             assert proxy.put(f"/key/{quote(key)}", json={"value": 1}).is_success
             assert proxy.get(f"/key/{quote(key)}").json()["value"] == 1
             assert proxy.get("/keys", params={"start": key, "end": "ý" * 2048}).is_success
+
+
+class BelowPath(httpx.HTTPTransport):
+    """Sends the client's requests to the host and the path of the manual's configuration."""
+
+    def handle_request(self, request: httpx.Request) -> httpx.Response:
+        request.url = request.url.copy_with(raw_path=PATH.encode() + request.url.raw_path)
+        request.headers["host"] = HOST
+        return super().handle_request(request)
+
+
+def test_the_manuals_configuration_passes_checks(node: NodeProcess, tmp_path: Path) -> None:
+    node.start(ALLOW_ANONYMOUS="true", ALLOWED_HOSTS=HOST)
+    with nginx(node.environ["REST_ADDRESS"], tmp_path) as url:
+        local = url.replace(HOST, "127.0.0.1").removesuffix(PATH)
+        with Client(local, transport=BelowPath(verify=False)) as client:
+            client.mirror("app/", type=dict[str, int], application=("shop", "v1")).start(wait_s=60)
+            eventually("it is listed", lambda: any(g.instances for g in client.mirrors().groups))
+            with pytest.raises(SettingsRejected):
+                client.put("app/rate", "5O")
+            revision = client.put("app/rate", 50).revision
+            assert client.mirrors("app/", revision=revision, wait_s=None).rollout == "complete"
 
 
 async def test_a_forwarded_anonymous_caller_is_denied_each_call(

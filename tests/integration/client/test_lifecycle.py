@@ -18,6 +18,7 @@ from kvorum.client import (
     Client,
     NotSignedIn,
     PermissionDenied,
+    SettingsRejected,
     TypeMismatch,
     Unavailable,
 )
@@ -307,6 +308,10 @@ def test_started_recipes_run_in_a_forked_child(
         items = other.range(prefix=f"{name}/{folder}/")
         return {int(item.key.rpartition("/")[2]): item.value for item in items}
 
+    def instances() -> set[int]:
+        groups = other.mirrors(f"{name}/settings/").groups
+        return {each.pid for group in groups for each in group.instances}
+
     command = [sys.executable, Path(__file__).with_name("forking_app.py"), url, name, how]
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True) as parent:
         try:
@@ -314,6 +319,9 @@ def test_started_recipes_run_in_a_forked_child(
             eventually(
                 "both register", lambda: keys("workers").keys() == {*candidates(other, name)}
             )
+            eventually("both are instances", lambda: instances() == keys("workers").keys())
+            with pytest.raises(SettingsRejected):
+                other.put(f"{name}/settings/n", "x")
             for number in range(5):  # A shared watch would deliver each change to one process.
                 other.put(f"{name}/settings/n", number)
                 expected = [{"n": number}] * 2
@@ -322,8 +330,34 @@ def test_started_recipes_run_in_a_forked_child(
             eventually("the child exits", lambda: other.value(f"{name}/child has exited", None))
             assert [*keys("workers")] == candidates(other, name) == [parent.pid]
             assert other.value(f"{name}/host") == "up"
+            eventually("the parent is still an instance", lambda: instances() == {parent.pid})
         finally:
             for process in ("child", "parent"):
                 other.put(f"{name}/end of the {process}", True)
         assert "Traceback" not in parent.communicate(timeout=60)[1]
     assert (keys("workers"), candidates(other, name), parent.returncode) == ({}, [], 0)
+
+
+DAEMON = """
+import os, sys
+from kvorum.client import Client
+
+url, prefix = sys.argv[1:]
+Client(url).mirror(prefix, type=dict[str, int], application=("shop", "v1")).start(wait_s=60)
+if os.fork():
+    os._exit(0)
+print(os.getpid(), flush=True)
+sys.stdin.read()
+"""
+
+
+def test_a_daemon_does_not_keep_its_parent_listed(url: str, other: Client, name: str) -> None:
+    command = [sys.executable, "-W", "ignore", "-c", DAEMON, url, name]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
+        daemon = int(parent.stdout.readline())
+
+        def listed() -> list[int]:
+            return [each.pid for group in other.mirrors(name).groups for each in group.instances]
+
+        eventually("only the daemon is an instance", lambda: listed() == [daemon])
+        parent.communicate(timeout=60)

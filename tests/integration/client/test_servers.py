@@ -1,6 +1,7 @@
 """The guide for applications: its own code and commands, under the real servers.
 
-The servers run side by side against one node, each with its own name in place of "shop".
+The servers run side by side against one node, each with its own name in place of "shop". Their
+mirrors also get an ``application``, which makes each worker an instance.
 """
 
 import os
@@ -77,7 +78,9 @@ class Server:
         config = "".join(f"{key} = {value!r}\n" for key, value in self._broker.items())
         others = {"project.py": DJANGO_PROJECT, "manage.py": MANAGE, "broker.py": config}
         for file, code in (FILES | others).items():
-            (directory / file).write_text(code.replace('"shop/', f'"{name}/'))
+            own = code.replace('"shop/', f'"{name}/')
+            own = own.replace("type=Settings,", 'type=Settings, application=("shop", "v1"),')
+            (directory / file).write_text(own)
         program, *arguments = shlex.split(command or COMMANDS[name])
         if "runserver" in arguments:
             arguments.append(f"127.0.0.1:{self._port}")
@@ -123,13 +126,21 @@ class Server:
         claims = [election.holder, *election.queue] if election.holder else []
         return {int(claim.value.rpartition(":")[2]) for claim in claims}
 
+    def instances(self) -> set[int]:
+        groups = self._client.mirrors(f"{self.name}/settings/").groups
+        return {each.pid for group in groups for each in group.instances}
+
     def await_workers(self, *, without: set[int], count: int = 2) -> set[int]:
-        """Wait until the workers, and no other process, register and campaign."""
+        """Wait until the workers, and no other process, register and campaign.
+
+        They are instances too, and so may be a process that has read the settings before it forked.
+        """
 
         def have_started() -> bool:
             registered, candidates = self.registered() - without, self.candidates() - without
-            self._last_seen = f"registered: {registered}, candidates: {candidates}"
-            return len(registered) == count and registered == candidates
+            instances = self.instances()
+            self._last_seen = f"{registered=}, {candidates=}, {instances=}"
+            return len(registered) == count and registered == candidates <= instances
 
         eventually(f"the workers of {self.name} start", have_started)
         return self.registered() - without
