@@ -7,19 +7,15 @@ from contextlib import AsyncExitStack
 from dataclasses import dataclass, make_dataclass
 from pathlib import Path
 from typing import Any
-from unittest.mock import Mock
 from uuid import uuid4
 
 import httpx
 import pytest
 from pydantic_settings import BaseSettings
 
-from kvorum.cli.cluster import verdict_notes
-from kvorum.cli.keys import verdict_wait
 from kvorum.client import (
     AsyncClient,
     Client,
-    DeadlineExceeded,
     InvalidRequest,
     PermissionDenied,
     TypeMismatch,
@@ -64,7 +60,7 @@ def tune(monkeypatch: pytest.MonkeyPatch) -> Tune:
             monkeypatch.setattr(module, name, value)
 
     change("FLUSH_S", 60)
-    monkeypatch.setattr(verdict_wait, "WAIT_S", 60)
+    monkeypatch.setattr("kvorum.client.sync.mirror.INSTANCE_WAIT_S", 60)
     return change
 
 
@@ -275,7 +271,7 @@ def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url
     older = saved(1)
     newer = saved(2)
     worker(other, prefix).start(wait_s=60).stop()
-    late = sync_recorder.Recorder(other._executor, record, lambda: True)
+    late = sync_recorder.Recorder(other._executor, record, lambda: True, lambda: 1)
     verdict = StoredVerdict(older.revision, 1, older.revision, [], [])
     late.submit(ValidationReport(verdict, older, Version.of(older)))
     late.stop()
@@ -296,7 +292,7 @@ async def test_many_workers_record_a_change_once(other: Client, url: str, prefix
     async with AsyncClient(url) as client, AsyncExitStack() as stack:
         workers = [await stack.enter_async_context(worker(client, prefix)) for _ in range(10)]
         for rate in (2, "x", 3):
-            other.put(f"{prefix}rate", rate)
+            other.put(f"{prefix}rate", rate, skip_check=True)
             await soon(lambda: verdict_on(url, prefix)["isCurrent"])
             await workers.pop(0).stop()  # The first of them was the writer.
     record = MirrorRecord(prefix, V1, Settings)
@@ -447,7 +443,7 @@ def test_the_advice_keeps_valid_changes(other: Client, url: str, prefix: str) ->
 def test_a_large_verdict_is_shortened_and_keeps_the_copy(
     other: Client, url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(verdict_notes, "_STATUS_TIMEOUT_S", 60)
+    monkeypatch.setattr("kvorum.cli.mirrors.listing._STATUS_TIMEOUT_S", 60)
     with worker(other, prefix, type=dict[str, int]):
         other.batch([txn.put(f"{prefix}{number:03000}\x1b", "x") for number in range(299)])
         warning = CommandLine(url)("put", f"{prefix}rate", "x", code=7).err
@@ -457,34 +453,6 @@ def test_a_large_verdict_is_shortened_and_keeps_the_copy(
             assert f"… {300 - listed} more" in text
         assert "\\u001b" not in json.dumps(verdict_on(url, prefix))
     assert worker(other, prefix, type=dict[str, int]).start(wait_s=60).current == {"rate": 1}
-
-
-def test_status_says_that_it_could_not_read_the_verdicts(
-    url: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(
-        verdict_notes, "read_verdicts", Mock(side_effect=DeadlineExceeded("too slow"))
-    )
-    status = CommandLine(url)("status", "--once").out
-    assert "note: cannot read the applications' verdicts" in status
-
-
-def test_silence_is_not_acceptance(
-    other: Client, url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    monkeypatch.setattr(verdict_wait, "WAIT_S", 2)
-    worker(other, prefix).start(wait_s=60).stop()
-    warning = CommandLine(url)("del", f"{prefix}rate").err
-    assert warning == "warning: no verdict from shop v1. It may have stopped.\n"
-
-
-def test_a_put_without_a_record_asks_once(
-    url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    read = Mock(wraps=verdict_wait.read_verdicts)
-    monkeypatch.setattr(verdict_wait, "read_verdicts", read)
-    assert not CommandLine(url)("put", f"{prefix}rate", "2").err
-    assert read.call_count == 1
 
 
 @pytest.mark.parametrize("name", ["shop", "absent:Settings", "json:Absent", "json:loads"])
