@@ -209,7 +209,7 @@ async def test_an_instance_follows_a_restore(tmp_path: Path) -> None:
                 env_file.write_text("".join(f"{name}={environ[name]}\n" for name in environ))
                 CommandLine(node.url)("snapshot", "restore", backup, "--env-file", str(env_file))
                 node.start(DATA_DIR=environ["DATA_DIR"])
-                await_in_force(writer, "app/", 1)
+                await_in_force(writer, "app/", writer.put("elsewhere", 1).revision)
                 assert mirror.current == Settings(1)
                 assert is_refused(writer, "app/")
 

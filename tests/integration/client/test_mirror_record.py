@@ -28,6 +28,7 @@ from kvorum.client.mirrors.mirror_record import MirrorRecord, Version
 from kvorum.client.mirrors.mirror_report import ValidationReport
 from kvorum.client.settings import KvorumSettingsSource
 from kvorum.client.sync import recorder as sync_recorder
+from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import calls
 from kvorum.schemas.verdicts import StoredVerdict
 from kvorum.util.text import prefix_end
@@ -72,7 +73,9 @@ async def client(kind: str, url: str) -> AsyncIterator[Any]:
 
 @pytest.fixture
 def other(url: str) -> Iterator[Client]:
-    with Client(url) as opened:
+    """Yield a client whose writes are not checked, so that it can store invalid settings."""
+    with ToolClient(endpoints=url) as opened:
+        opened.checks.mode = "skip"
         yield opened
 
 
@@ -136,7 +139,7 @@ def test_a_copy_larger_than_a_request_survives_a_restore(tmp_path: Path) -> None
             for name, value in settings.items():
                 client.put(f"app/{name}", value)
             worker(client, "app/", type=dict[str, str]).start(wait_s=60).stop()
-            client.put("app/0", [])
+            client.put("app/0", [], skip_check=True)
         CommandLine(node.url)("snapshot", "save", backup)
         node.stop()
         environ = {**node.environ, "DATA_DIR": str(tmp_path / "restored")}
@@ -195,12 +198,15 @@ async def test_each_type_has_its_own_verdict_and_copy(
 ) -> None:
     other.put(f"{prefix}batch", 5)
     with worker(other, prefix), worker(other, prefix, type=Job):
-        said = CommandLine(url)("put", f"{prefix}rate", "5O", "--keep-rejected").err.splitlines()
-        assert said[0] == f"shop v1 ({__name__}.Job) accepts this change"
-        assert said[1].startswith(f"warning: shop v1 ({__name__}.Settings) rejects this change")
-        said = CommandLine(url)("put", f"{prefix}bach", "6", "--keep-rejected").err.splitlines()
-        assert said[0] == "warning: shop v1: bach matches no field (did you mean batch?)"
-        CommandLine(url)("put", f"{prefix}batch", "5O", "--keep-rejected")
+        said = CommandLine(url)("put", f"{prefix}bach", "6").err
+        assert "bach matches no field (did you mean batch?)" in said
+        revision = other.put(f"{prefix}rate", "5O").revision
+        groups = other.mirrors(prefix, revision=revision, wait_s=None).groups
+        assert {group.type: group.counts for group in groups} == {
+            f"{__name__}.Job": {"inForce": 1},
+            f"{__name__}.Settings": {"rejects": 1},
+        }
+        other.put(f"{prefix}batch", "5O")
     for kind, expected in ((Settings, Settings(1)), (Job, Job(5))):
         async with entered(worker(client, prefix, type=kind)) as mirror:
             assert mirror.current == expected
@@ -253,6 +259,8 @@ async def test_a_mirror_waits_for_a_second_prefix_that_cannot_be_read(
             await soon(lambda: len(denials) > 1)
             assert mirror.current.model_dump() == {"rate": 1, "db_host": "db-prod"}
             assert (mirror.is_stale, mirror.error) == (True, None)
+            await soon(lambda: "cannotCheck" in other.mirrors(prefix).groups[0].counts, poll_s=0.05)
+            assert (await call(client.put, f"{prefix}rate", 2)).unchecked
             with pytest.raises(PermissionDenied):
                 await call(worker(client, prefix, type=Layered).start, wait_s=60)
             is_denied = False
@@ -292,7 +300,7 @@ async def test_many_workers_record_a_change_once(other: Client, url: str, prefix
     async with AsyncClient(url) as client, AsyncExitStack() as stack:
         workers = [await stack.enter_async_context(worker(client, prefix)) for _ in range(10)]
         for rate in (2, "x", 3):
-            other.put(f"{prefix}rate", rate, skip_check=True)
+            other.put(f"{prefix}rate", rate)
             await soon(lambda: verdict_on(url, prefix)["isCurrent"])
             await workers.pop(0).stop()  # The first of them was the writer.
     record = MirrorRecord(prefix, V1, Settings)
@@ -394,30 +402,24 @@ def test_an_invalid_application_is_rejected(other: Client, application: Any) -> 
 # --- The command line ------------------------------------------------------------------------
 
 
-def test_each_writing_command_shows_the_verdict(other: Client, url: str, prefix: str) -> None:
+def test_each_writing_command_is_checked_and_awaited(other: Client, url: str, prefix: str) -> None:
     cli, key = CommandLine(url), f"{prefix}rate"
     worker(other, prefix).start(wait_s=60)
-    accepted = "shop v1 accepts this change\n"
-    assert cli("increment", key).err == accepted
-    assert (
-        "rejects this change: rate is not a valid integer"
-        in cli("cas", key, "2", "x", "--keep-rejected").err
-    )
-    later = cli("put", f"{prefix}note", "a", "-o", "json", code=7).err
-    assert f"rejects the settings below {prefix}: rate" in later
-    assert f"To undo the change of {key}: kvorum revert" in later
+    in_force = "shop v1: in force on 1 of 1 instance\n"
+    assert cli("increment", key).err == in_force
+    refusal = "rejects this change: rate is not a valid integer"
+    assert refusal in cli("cas", key, "2", "x", code=1).err
+    assert "rate is not a valid integer" in cli("cas", key, "2", "x", "--keep-rejected").err
+    assert f"{key} is rejected" in cli("put", f"{prefix}note", "a", code=7).err
     body = json.dumps({"then": [{"put": {"key": key, "value": 1}}]}).encode()
-    assert cli("txn", "-", stdin=body).err == accepted
-    assert (
-        "rate is missing"
-        in cli(
-            "del", "--start", prefix[:-2], "--end", prefix_end(prefix[:-2]), "--keep-rejected"
-        ).err
-    )
+    assert cli("txn", "-", stdin=body).err == in_force
+    keys = ("--start", prefix[:-2], "--end", prefix_end(prefix[:-2]))
+    assert "rate is missing" in cli("del", *keys, code=1).err
+    assert "rate is missing" in cli("del", *keys, "--keep-rejected").err
     words = ("import", "-", "--format", "env", "--prefix", prefix, "--type", f"{__name__}:Settings")
     assert "rate is missing" in cli(*words, stdin=b"note=a", code=1).err
-    assert cli(*words, stdin=b"rate=1").err == accepted
-    assert cli(*words, stdin=b"note=a").err == accepted
+    assert cli(*words, stdin=b"rate=1").err == in_force
+    assert cli(*words, stdin=b"note=a").err == in_force
     assert not cli("put", f"{prefix[:-1]}-other", "1").err
     assert "_mirrors" not in cli("export", "-").out
 
@@ -430,7 +432,7 @@ def test_the_advice_keeps_valid_changes(other: Client, url: str, prefix: str) ->
     other.put(f"{prefix}note", "current")
     with worker(other, prefix) as mirror:
         said = cli("put", f"{prefix}unused", "1", code=7).err
-        advice = said.partition(f"{prefix}rate: kvorum ")[2].splitlines()[0]
+        advice = said.partition(": kvorum ")[2].splitlines()[0]
         cli(*shlex.split(advice))
         assert mirror.current == Settings(1, "current")
 
@@ -441,17 +443,16 @@ def test_the_advice_keeps_valid_changes(other: Client, url: str, prefix: str) ->
 
 
 def test_a_large_verdict_is_shortened_and_keeps_the_copy(
-    other: Client, url: str, prefix: str, monkeypatch: pytest.MonkeyPatch
+    other: Client, url: str, prefix: str
 ) -> None:
-    monkeypatch.setattr("kvorum.cli.mirrors.listing._STATUS_TIMEOUT_S", 60)
     with worker(other, prefix, type=dict[str, int]):
         other.batch([txn.put(f"{prefix}{number:03000}\x1b", "x") for number in range(299)])
         warning = CommandLine(url)("put", f"{prefix}rate", "x", code=7).err
-        for text in (warning, CommandLine(url)("status", "--once").out):
-            listed = text.count("is not a valid integer")
-            assert 0 < listed <= 20
-            assert f"… {300 - listed} more" in text
-        assert "\\u001b" not in json.dumps(verdict_on(url, prefix))
+        assert 0 < warning.count("is not a valid integer") <= 20
+        eventually("it is recorded", lambda: verdict_on(url, prefix)["isCurrent"])
+        verdict = verdict_on(url, prefix)
+        assert len(verdict["problems"]) + verdict["omittedProblems"] == 300
+        assert "\\u001b" not in json.dumps(verdict)
     assert worker(other, prefix, type=dict[str, int]).start(wait_s=60).current == {"rate": 1}
 
 

@@ -24,8 +24,8 @@ def bounded_text(text: str) -> str:
 def stuck_at(revision: int, result: Result[Any]) -> Stuck | None:
     """Return why keys with this result cannot take effect, or None if they can."""
     if isinstance(result, Invalid):
-        text = bounded_text(result.error.detail)
-        return Stuck(InstanceState.REJECTS, revision, text, first_remarks(result.problems))
+        problems = first_remarks(result.problems)
+        return Stuck(InstanceState.REJECTS, revision, problems[0].text, problems)
     if isinstance(result, Unchecked):
         return Stuck(InstanceState.CANNOT_CHECK, revision, bounded_text(result.reason))
     return None
