@@ -8,6 +8,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, suppress
+from functools import partial
 from pathlib import Path
 
 import httpx
@@ -64,15 +65,16 @@ class Reader:
                 assert Path(words[0]).read_text("utf-8") == expected
             elif command.endswith(" &"):
                 self.start(command.removesuffix(" &"))
-                eventually("the mirror has started", lambda file=words[2]: self._mirrors(file))
+                eventually("the mirror has started", partial(self._mirrors, *words[1:3]))
             else:
                 printed, code = self.kvorum.shown(*words)
                 assert fits(expected, printed + (f"[{code}]" if code else "")), printed
                 assert not code or expected.endswith(f"[{code}]\n"), printed
 
-    def _mirrors(self, file: str) -> bool:
-        verdicts = self._node.request("GET", "/verdicts").json()["verdicts"]
-        return bool(verdicts and read(file))
+    def _mirrors(self, prefix: str, file: str) -> bool:
+        """Return whether a file exists, and its mirror checks writes."""
+        listed = self._node.request("GET", f"/mirrors?prefix={prefix}").text
+        return bool(read(file)) and '"checking"' in listed and '"inForce"' in listed
 
 
 @pytest.fixture(scope="module")
@@ -85,7 +87,6 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[NodeProcess]:
 @pytest.fixture
 def reader(node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("kvorum.cli.keys.verdict_wait.WAIT_S", 60)
     with ExitStack() as stack:
         yield Reader(node, stack)
 
