@@ -112,7 +112,7 @@ object-stores: setup ## test backups against MinIO and SeaweedFS, which it downl
 	@$(BIN)/pytest --timeout=900 tests/integration/cli/backups/try_real_stores.py $(ARGS)
 
 # The other files test what only Chromium's driver can observe, such as requests and processes.
-CONSOLE_TASKS := deploys editing faults flows folder_changes history import_checks live members safe_defaults sizes users verdicts
+CONSOLE_TASKS := checks deploys editing faults flows folder_changes history import_checks live members safe_defaults sizes users
 
 console-firefox: setup programs ## test the console's main tasks in Firefox, which it installs (minutes; needs root)
 	@$(PYTHON) -m tools.ensure_firefox

@@ -94,6 +94,9 @@ export function commonPrefix(keys: string[]): string {
   return prefix.replace(/[\ud800-\udbff]$/, "");
 }
 
+/** Return whether two prefixes have keys in common. */
+export const overlap = (one: string, other: string): boolean => one.startsWith(other) || other.startsWith(one);
+
 export const folderName = (prefix: string): string => visible(prefix) || "all keys";
 
 export function plural(n: number, one: string, many: string): string {

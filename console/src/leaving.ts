@@ -7,8 +7,8 @@ import { hasUserChanged } from "./session.ts";
 
 export const UNSAVED = "You have unsaved changes. Discard them?";
 
-/** Ask `question` before a navigation or a reload, if `isAtRisk` returns true then. */
-export function useLeaveGuard(isAtRisk: () => boolean, question: string): void {
+/** Ask `question` before a navigation or a reload, if `isAtRisk` returns true then. `isSent` exempts a navigation, which a write outlasts. */
+export function useLeaveGuard(isAtRisk: () => boolean, question: string, isSent = (): boolean => false): void {
   const latest = useRef(isAtRisk);
   latest.current = isAtRisk;
   useEffect(() => {
@@ -16,7 +16,7 @@ export function useLeaveGuard(isAtRisk: () => boolean, question: string): void {
       if (latest.current() && !hasUserChanged.value) event.preventDefault();
     };
     addEventListener("beforeunload", ask);
-    const unguard = guard(() => !latest.current() || confirm(question));
+    const unguard = guard(() => !latest.current() || isSent() || confirm(question));
     return () => {
       removeEventListener("beforeunload", ask);
       unguard();

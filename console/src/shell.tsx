@@ -6,7 +6,7 @@ import { useEffect, useRef } from "preact/hooks";
 
 import { Dialog } from "./dialog.tsx";
 import { Icon, type IconName } from "./icons.tsx";
-import { TakeBackNotices } from "./keys/take_back_notices.tsx";
+import { SaveNotices } from "./keys/save_notices.tsx";
 import { route, to } from "./route.ts";
 import { Runbook } from "./runbook.tsx";
 import { isSigningIn, me, needsSignIn } from "./session.ts";
@@ -220,7 +220,7 @@ export function Shell({ pages, children }: { pages: Page[]; children: ComponentC
       <main ref={main} data-hidden={needsSignIn.value || undefined} class={isStale.value ? `old ${route.value.page}` : route.value.page}>
         {!needsSignIn.value && <StaleNote />}
         {!needsSignIn.value && <OpenNotice />}
-        <TakeBackNotices />
+        <SaveNotices />
         {children}
       </main>
       <Announcer />

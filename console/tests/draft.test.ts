@@ -18,8 +18,7 @@ const base: Item = {
 /** Mock `fetch` so that all writes succeed, and return the list that collects their bodies. */
 function changes(): string[] {
   const sent: string[] = [];
-  const mockFetch = (url: URL, { body }: { body: string }): Promise<Response> => {
-    if (url.pathname.endsWith("/verdicts")) return Promise.resolve(new Response('{"verdicts":[]}'));
+  const mockFetch = (_: URL, { body }: { body: string }): Promise<Response> => {
     sent.push(body);
     return Promise.resolve(new Response('{"succeeded":true,"revision":9}'));
   };

@@ -44,3 +44,33 @@ test("a write that was recorded elsewhere is in another changeset", async () => 
 test("a write with an unknown outcome keeps its request ID until it has a result", async () => {
   deepEqual(await record("lost", "rejected", 7, 7), { sent: "0 0 0 7", requestIds: 2, changesets: [7] });
 });
+
+/** Write two batches after a check of both, which gets these statuses. Return the requests, and the state of the change. */
+async function checked(...statuses: number[]): Promise<string> {
+  const once = new Once();
+  const recording = new Recording(once);
+  const sent: string[] = [];
+  const fetch = async (url: URL, { headers }: { headers: Record<string, string> }): Promise<Response> => {
+    sent.push(`${url.pathname} ${headers["X-Kvorum-Check"]}`);
+    if (url.pathname === "/txn") return Response.json({ revision: 7 });
+    const status = statuses.shift()!;
+    const refusal = { type: "urn:kvorum:problem:settings-rejected", check: { state: "refused" } };
+    return Response.json(status === 422 ? refusal : { state: "accepted" }, { status });
+  };
+  Object.assign(globalThis, { fetch, document: { baseURI: "http://a:1/console/" } });
+  recording.resume.subscribe((resume) => {
+    if (resume && !statuses.length) recording.mode = "skip"; // The user stores it anyway.
+    resume?.();
+  });
+  await recording.checkFirst(["{}"]);
+  for (const _ of [1, 2]) await recording.write("txn", {}, () => ({ ...NO_KEYS, added: 1 }));
+  return `${sent.join(", ")}: ${recording.receipt.value.state}`;
+}
+
+test("a change of several batches is checked as a whole, or else batch by batch, or says that it was not", async () => {
+  deepEqual(await checked(200), "/checks wait, /txn skip, /txn skip: accepted");
+  deepEqual(await checked(422, 200), "/checks wait, /checks wait, /txn skip, /txn skip: accepted");
+  deepEqual(await checked(422), "/checks wait, /txn skip, /txn skip: skipped");
+  deepEqual(await checked(413), "/checks wait, /txn skip, /txn skip: unchecked");
+  deepEqual(await checked(403), "/checks wait, /txn wait, /txn wait: skipped");
+});

@@ -5,30 +5,33 @@ import type { ComponentChildren } from "preact";
 import { useMemo } from "preact/hooks";
 
 import { Dialog } from "../dialog.tsx";
-import { plural } from "../format.ts";
+import { plural, visible } from "../format.ts";
 import { useLeaveGuard } from "../leaving.ts";
 import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { disabledReason, isLive } from "../status.ts";
 import { ChangeList, KeptList } from "./change_list.tsx";
 import { summary, totalOf } from "./changes.ts";
+import { CheckNote, IfSlow, Refused, waitingText } from "./check_notes.tsx";
 import { Command } from "./command.tsx";
+import { RolloutNote } from "./mirror_notes.tsx";
+import { checkersOf } from "./mirrors.ts";
 import { useOnce } from "./once.ts";
 import { type Preview, type Previewer, type Result, usePreview } from "./preview.ts";
 import { Recording } from "./recording.ts";
 import { revertPreviewer } from "./revert.ts";
-import { type TakeBack, takeBackIfRejected, takeBacks } from "./take_back.ts";
-import { TakeBackNote, VerdictNotes } from "./verdict_notes.tsx";
+import { isRefused } from "./whole_check.ts";
 
 const LEAVE = "Leaving stops this change halfway, without a report. Choose Stop first to see how to finish or undo it. Leave anyway?";
 
-function Previewed({ preview: { counts, changes, kept = [], note, warning, isAtomic } }: { preview: Preview }) {
+function Previewed({ preview: { counts, changes, kept = [], note, warning, isAtomic, check } }: { preview: Preview }) {
   const unlisted = totalOf(counts) - changes.length;
   return (
     <>
       <p role="status">
         <b>{totalOf(counts) ? `Preview: ${summary(counts)}.` : "There is nothing to change."}</b> {note}
       </p>
+      {check && <CheckNote check={check} />}
       {totalOf(counts) > 0 && !isAtomic && <p class="note">This takes several transactions, so other clients can see it partly applied.</p>}
       {warning && <p class="note">{warning}</p>}
       <KeptList kept={kept} />
@@ -37,14 +40,7 @@ function Previewed({ preview: { counts, changes, kept = [], note, warning, isAto
   );
 }
 
-interface ReportProperties {
-  recording: Recording;
-  outcome: string;
-  takeBack: TakeBack | null;
-  onRevert: (changeset: number) => void;
-}
-
-function Report({ recording, outcome, takeBack, onRevert }: ReportProperties) {
+function Report({ recording, outcome }: { recording: Recording; outcome: string }) {
   const written = summary(recording.written.value);
   if (!written && !recording.isUnconfirmed.value) return <p role="status">Nothing was changed.</p>;
   return (
@@ -53,7 +49,7 @@ function Report({ recording, outcome, takeBack, onRevert }: ReportProperties) {
         {outcome}: {written || "no write was confirmed"}.
         {recording.isUnconfirmed.value && " One more transaction may have been applied. Choose Continue to find out."}
       </p>
-      {written && <VerdictNotes>{takeBack && <TakeBackNote result={takeBack} onRevert={onRevert} />}</VerdictNotes>}
+      {recording.receipt.value.followers.length > 0 && <RolloutNote receipt={recording.receipt.value} />}
     </>
   );
 }
@@ -75,8 +71,6 @@ interface Properties {
   /** The preview is made again when this function changes. */
   previewer: Previewer;
   isDanger?: boolean;
-  /** Whether it stays even if an application rejects it. */
-  isUndo?: boolean;
   /** The message that the node records if the user gives none. */
   defaultMessage?: string;
   onClose: () => void;
@@ -84,12 +78,11 @@ interface Properties {
   children?: ComponentChildren;
 }
 
-export function BulkChange({ title, previewer, isDanger = false, isUndo = false, defaultMessage, onClose, children }: Properties) {
+export function BulkChange({ title, previewer, isDanger = false, defaultMessage, onClose, children }: Properties) {
   const attempt = useSignal(0);
   const { preview, problem, keysRead } = usePreview(previewer, attempt.value);
   const phase = useSignal<"asking" | "started" | Result>("asking");
   const reverted = useSignal(0);
-  const takeBack = useSignal<TakeBack | null>(null);
   const once = useOnce();
   const recording = useMemo(() => new Recording(once), []);
   const resume = recording.resume.value;
@@ -102,25 +95,28 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
     if (phase.value !== "asking") return;
     phase.value = "started";
     once.isStopped.value = false;
-    takeBacks.value = [];
-    const result = await preview!.apply(recording);
-    phase.value = result;
-    const [changeset, ...others] = recording.changesets.value;
-    if (changeset && !(others.length || isUndo || result.conflict)) takeBack.value = await takeBackIfRejected(changeset);
+    const { check, isAtomic, operations } = preview!;
+    recording.mode = isRefused(check) ? "skip" : "wait";
+    if (operations && !isAtomic) await recording.checkFirst(operations); // The preview may be old.
+    phase.value = await preview!.apply(recording);
   };
   const previewAgain = (): void => {
     attempt.value += 1;
     phase.value = "asking";
+  };
+  const resumeAnyway = (): void => {
+    recording.mode = "skip";
+    resume!();
   };
   const stop = (): void => void (once.isStopped.value = true); // the dialog stays open for the report
 
   const isAsking = phase.value === "asking";
   const result = typeof phase.value === "object" ? phase.value : null;
   const hasWritten = changesets.length > 0 || recording.isUnconfirmed.value;
-  const isTakenBack = takeBack.value?.outcome === "takenBack";
-  const canUndo = changesets.length > 0 && !isTakenBack;
-  const outcome = isTakenBack ? "Taken back" : result && !result.conflict ? "Done" : "Stopped early";
-  const revert = (changeset: number): void => void (reverted.value = changeset);
+  const canUndo = changesets.length > 0;
+  const outcome = result && !result.conflict ? "Done" : "Stopped early";
+  const refusal = resume && once.refusal.value;
+  const isPreviewRefused = isAsking && isRefused(preview?.check);
   const canApply = isAsking && preview !== undefined && totalOf(preview.counts) > 0;
   const live = { disabled: !isLive.value, title: disabledReason() };
   return (
@@ -129,16 +125,20 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
       {isAsking && hasWritten && <p>The earlier attempt stays applied: {summary(recording.written.value)}.</p>}
       {isAsking && preview && <Previewed preview={preview} />}
       {!preview && !problem && <p role="status">Comparing… {plural(keysRead, "key", "keys")} read.</p>}
+      {!preview && !problem && checkersOf().length > 0 && <IfSlow>The preview also waits for the check by {checkersOf().map(visible).join(", ")}.</IfSlow>}
       {isWriting && <p role="status">Writing… {plural(totalOf(recording.written.value), "key", "keys")} done.</p>}
-      {!isAsking && !isWriting && <Report recording={recording} outcome={outcome} takeBack={takeBack.value} onRevert={revert} />}
+      {isWriting && !hasWritten && recording.mode === "wait" && <IfSlow>Not confirmed yet. {waitingText()}</IfSlow>}
+      {!isAsking && !isWriting && <Report recording={recording} outcome={outcome} />}
+      {refusal && <Refused report={refusal} isUnconfirmed={recording.isUnconfirmed.value} label={`${preview!.button} anyway`} onAnyway={resumeAnyway} />}
       <KeptList kept={result?.kept ?? []} />
       <Problem text={problem ?? result?.conflict ?? result?.shortfall ?? once.note.value} />
       {canUndo && <UndoNote changesets={changesets} />}
       <div class="buttons pinned">
         {(canApply || resume) && !hasWritten && <MessageField message={recording.message} placeholder={defaultMessage} />}
         {canApply && (
-          <button type="button" class={isDanger ? "danger" : "main"} {...live} onClick={() => void apply()}>
+          <button type="button" class={isDanger || isPreviewRefused ? "danger" : "main"} {...live} onClick={() => void apply()}>
             {preview.button}
+            {isPreviewRefused && " anyway"}
           </button>
         )}
         {resume && (
@@ -146,13 +146,13 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
             {hasWritten ? "Continue" : "Try again"}
           </button>
         )}
-        {(problem ?? result?.conflict) && (
+        {(problem || result?.conflict || isPreviewRefused) && (
           <button type="button" onClick={previewAgain}>
             Preview again
           </button>
         )}
         {!isWriting && canUndo && changesets.length === 1 && (
-          <button type="button" onClick={() => revert(changesets[0]!)}>
+          <button type="button" onClick={() => (reverted.value = changesets[0]!)}>
             Undo…
           </button>
         )}
@@ -172,7 +172,7 @@ export function BulkChange({ title, previewer, isDanger = false, isUndo = false,
 
 export function Revert({ changeset, onClose }: { changeset: number; onClose: () => void }) {
   const previewer = useMemo(() => revertPreviewer(changeset), [changeset]);
-  return <BulkChange title={`Revert changeset ${changeset}`} previewer={previewer} isUndo defaultMessage={`revert ${changeset}`} onClose={onClose} />;
+  return <BulkChange title={`Revert changeset ${changeset}`} previewer={previewer} defaultMessage={`revert ${changeset}`} onClose={onClose} />;
 }
 
 export function RevertButton({ onClick }: { onClick: () => void }) {

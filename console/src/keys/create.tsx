@@ -8,6 +8,8 @@ import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { go, to } from "../route.ts";
 import { isLive } from "../status.ts";
+import { WriteCheck } from "./check_notes.tsx";
+import type { CheckMode } from "./checks.ts";
 import { isEditable, type Item, type NewValue, prepare } from "./item.ts";
 import { useOnce } from "./once.ts";
 import { Source } from "./source.ts";
@@ -35,7 +37,8 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
   const once = useOnce();
   const isCreated = useSignal(false);
   const isUnsaved = (): boolean => source.isChanged() && !isCreated.value;
-  useLeaveGuard(isUnsaved, UNSAVED);
+  const isBusy = once.isBusy.value;
+  useLeaveGuard(isUnsaved, UNSAVED, () => once.isBusy.peek());
 
   const value = (): NewValue | string => {
     if (isFixed) return like.bytes ? { bytes: like.bytes, contentType: like.contentType } : { json: like.text! };
@@ -46,8 +49,7 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
     }
   };
 
-  const create = async (event: Event): Promise<void> => {
-    event.preventDefault();
+  const create = async (mode: CheckMode): Promise<void> => {
     const key = name.value;
     const given = value();
     const ttlSeconds = ttlOf(ttlText(ttl));
@@ -56,7 +58,7 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
     else if (typeof given === "string") once.note.value = given;
     else if (ttlSeconds === null) once.note.value = INVALID_TTL;
     else {
-      const outcome = await once.do(prepare(key, { ...given, ttlSeconds }, 0, message.value));
+      const outcome = await once.do(prepare(key, { ...given, ttlSeconds }, 0, message.value, mode));
       if (outcome?.isDone) {
         isCreated.value = true;
         onClose();
@@ -66,12 +68,15 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
     }
   };
 
-  const canCreate = isLive.value && !once.isBusy.value;
+  const canCreate = isLive.value && !isBusy;
   return (
-    <Dialog title={like ? "Copy to a new key" : "New key"} onClose={() => (!isUnsaved() || confirm(UNSAVED)) && onClose()}>
+    <Dialog title={like ? "Copy to a new key" : "New key"} onClose={() => (!isUnsaved() || isBusy || confirm(UNSAVED)) && onClose()}>
       <form
         class="sheet-form"
-        onSubmit={(event) => void create(event)}
+        onSubmit={(event) => {
+          event.preventDefault();
+          void create("wait");
+        }}
         onKeyDown={(event) => {
           if (event.key === "Enter" && (event.ctrlKey || event.metaKey) && canCreate) event.currentTarget.requestSubmit();
         }}
@@ -81,6 +86,7 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
           <input
             class="mono"
             value={name.value}
+            readOnly={isBusy}
             autocomplete="off"
             onInput={(event) => (name.value = event.currentTarget.value)}
           />
@@ -96,6 +102,7 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
                 class="mono"
                 rows={8}
                 value={text.value}
+                readOnly={isBusy}
                 onInput={(event) => (text.value = event.currentTarget.value)}
               />
             </label>
@@ -103,13 +110,14 @@ export function CreateKey({ prefix, like, lease = null, onClose, onCreated }: Pr
         )}
         <TtlField {...ttl} />
         <MessageField message={message} />
+        <WriteCheck once={once} label="Store it anyway" inputs={[name.value, text.value, source.kind.value, ttl.typed.value]} onAnyway={() => void create("skip")} />
         <Problem text={once.note.value} />
         <div class="buttons">
           <button class="main" disabled={!canCreate}>
-            {once.isBusy.value ? "Creating…" : "Create"}
+            {isBusy ? "Creating…" : "Create"}
           </button>
           <button type="button" onClick={onClose}>
-            Cancel
+            {isBusy ? "Close" : "Cancel"}
           </button>
         </div>
       </form>

@@ -11,13 +11,15 @@ import { Problem } from "../problem.tsx";
 import { isLive } from "../status.ts";
 import { BulkChange } from "./bulk.tsx";
 import { type Counts, NO_KEYS } from "./changes.ts";
+import { WriteCheck } from "./check_notes.tsx";
+import type { CheckMode } from "./checks.ts";
 import type { Row } from "./folder.ts";
 import { type Item, prepare, type TxnResponse } from "./item.ts";
 import { useOnce } from "./once.ts";
 import type { Previewer, Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
 import { type Leased, RevertLimits } from "./revert_limits.ts";
-import { lastWrite } from "./verdicts.ts";
+import { checkWhole } from "./whole_check.ts";
 
 /** The most keys that a transaction can compare and delete. */
 const BATCH_MAX = 10_000;
@@ -35,8 +37,8 @@ export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
   const message = useSignal("");
   const once = useOnce();
   const { warning } = new RevertLimits().add([item]);
-  const remove = async (): Promise<void> => {
-    const outcome = await once.do(prepare(item.key, null, item.modRevision, message.value));
+  const remove = async (mode: CheckMode): Promise<void> => {
+    const outcome = await once.do(prepare(item.key, null, item.modRevision, message.value, mode));
     if (outcome && !outcome.isDone && outcome.theirs) {
       once.note.value = "Not deleted: another client has just changed this key. Close this dialog and review the new value.";
     } else if (outcome) {
@@ -52,13 +54,14 @@ export function DeleteKey({ item, onClose, onDeleted }: KeyProperties) {
       </p>
       {warning && <p class="note">{warning}</p>}
       <MessageField message={message} />
+      <WriteCheck once={once} label="Delete it anyway" onAnyway={() => void remove("skip")} />
       <Problem text={once.note.value} />
       <div class="buttons">
-        <button type="button" class="danger" disabled={once.isBusy.value || !isLive.value} onClick={() => void remove()}>
+        <button type="button" class="danger" disabled={once.isBusy.value || !isLive.value} onClick={() => void remove("wait")}>
           {once.isBusy.value ? "Deleting…" : "Delete"}
         </button>
         <button type="button" onClick={onClose}>
-          Cancel
+          {once.isBusy.value ? "Close" : "Cancel"}
         </button>
       </div>
     </Dialog>
@@ -81,7 +84,6 @@ async function deleteBelow(prefix: string, revision: number, recording: Recordin
     const compare = [{ ...range, target: "createRevision", op: "<", value: revision + 1 }];
     const response = await recording.write("txn", { body: JSON.stringify({ compare, then: [{ delete: range }] }) }, deletedBy);
     if (!response.succeeded) return { conflict: "Another client has added keys since the preview." };
-    if (deletedBy(response).deleted) lastWrite.value = { prefix, revision: response.revision };
     if (!end) return {};
   }
 }
@@ -102,6 +104,7 @@ async function readRevertLimits(prefix: string, signal: AbortSignal, onRead: (ke
 function deletePreviewer(prefix: string): Previewer {
   return async (signal, onRead) => {
     const found = await json<{ count: number; revision: number }>("GET", "keys", { query: { prefix, countOnly: true }, signal });
+    const operations = [JSON.stringify({ delete: { prefix } })];
     return {
       button: `Delete ${plural(found.count, "key", "keys")}`,
       counts: { ...NO_KEYS, deleted: found.count },
@@ -109,6 +112,8 @@ function deletePreviewer(prefix: string): Previewer {
       note: found.count ? "This includes the subfolders." : "",
       warning: (await readRevertLimits(prefix, signal, onRead)).warning,
       isAtomic: found.count <= BATCH_MAX,
+      check: found.count ? await checkWhole(operations, signal) : undefined,
+      operations,
       apply: (recording) => deleteBelow(prefix, found.revision, recording),
     };
   };

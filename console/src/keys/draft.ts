@@ -7,6 +7,7 @@ import { computed, signal } from "@preact/signals";
 
 import { merge, type Merged } from "../json_text.ts";
 import { hasSameValue } from "./changes.ts";
+import type { CheckMode } from "./checks.ts";
 import { type Item, type NewValue, prepare, read, type Write } from "./item.ts";
 import { Once } from "./once.ts";
 import { Source } from "./source.ts";
@@ -36,6 +37,8 @@ export class Draft {
    */
   private readonly origin: Item;
   private readonly onSaved: (revision: number) => void;
+  /** The way of saving that the user has chosen last. */
+  private attempt: (mode: CheckMode) => Promise<void> = async () => {};
 
   /** Pass `past` to restore an earlier value. */
   constructor(base: Item, onSaved: (revision: number) => void, past?: Item) {
@@ -91,42 +94,58 @@ export class Draft {
 
   /** Save, if the key has not changed since editing started. */
   save(): Promise<void> {
-    return this.replace(this.text.peek(), this.expiry.peek(), this.base.modRevision);
+    return this.start((mode) => this.replace(this.text.peek(), this.expiry.peek(), this.base.modRevision, mode));
   }
 
   /** Overwrite the concurrent write that was shown, unless the key has changed again. */
   saveOver(): Promise<void> {
-    return this.replace(this.text.peek(), this.expiry.peek(), this.theirs.peek()?.modRevision ?? 0);
+    return this.start((mode) => this.replace(this.text.peek(), this.expiry.peek(), this.theirs.peek()?.modRevision ?? 0, mode));
   }
 
   /** Save both changes, which must not conflict, unless the key has changed again. */
   saveMerged(): Promise<void> {
-    return this.replace(this.merged.peek()!.text!, this.mergedExpiry.peek()!, this.theirs.peek()!.modRevision);
+    return this.start((mode) => this.replace(this.merged.peek()!.text!, this.mergedExpiry.peek()!, this.theirs.peek()!.modRevision, mode));
   }
 
   /** Create the key again, unless another client has. */
   recreate(ttlSeconds: number | undefined): Promise<void> {
-    return this.put(this.text.peek(), 0, { ttlSeconds });
+    return this.start((mode) => this.put(this.text.peek(), 0, { ttlSeconds }, mode));
   }
 
-  private async replace(text: string, expiry: Expiry, seen: number): Promise<void> {
-    if (expiry !== "ttl") return this.put(text, seen, { lease: expiry === "lease" ? this.currentLease.peek() : undefined });
+  /** Repeat the save that an application has refused, without a check. */
+  saveAnyway(): Promise<void> {
+    return this.attempt("skip");
+  }
+
+  /** What decides the content of a save. */
+  get inputs(): unknown[] {
+    const theirs = this.theirs.value;
+    return [this.text.value, this.source.kind.value, this.chosenExpiry.value, this.ttl.value, theirs && theirs.modRevision];
+  }
+
+  private start(attempt: Draft["attempt"]): Promise<void> {
+    this.attempt = attempt;
+    return attempt("wait");
+  }
+
+  private async replace(text: string, expiry: Expiry, seen: number, mode: CheckMode): Promise<void> {
+    if (expiry !== "ttl") return this.put(text, seen, { lease: expiry === "lease" ? this.currentLease.peek() : undefined }, mode);
     const ttlSeconds = ttlOf(this.ttl.peek() ?? "");
-    if (ttlSeconds) return this.put(text, seen, { ttlSeconds });
+    if (ttlSeconds) return this.put(text, seen, { ttlSeconds }, mode);
     this.once.note.value = TTL_NEEDED;
   }
 
-  private async put(text: string, seen: number, lifetime: Pick<NewValue, "lease" | "ttlSeconds">): Promise<void> {
+  private async put(text: string, seen: number, lifetime: Pick<NewValue, "lease" | "ttlSeconds">, mode: CheckMode): Promise<void> {
     if (this.once.isBusy.peek()) return;
     let change: Write;
     try {
-      change = prepare(this.base.key, { ...this.source.value(text), ...lifetime }, seen, this.message.peek());
+      change = prepare(this.base.key, { ...this.source.value(text), ...lifetime }, seen, this.message.peek(), mode);
     } catch (error) {
       this.once.note.value = `Invalid JSON: ${(error as Error).message}`;
       return;
     }
     const outcome = await this.once.do(change);
-    if (outcome?.isDone) this.onSaved(outcome.revision);
+    if (outcome?.isDone) this.onSaved(outcome.receipt.revision);
     else if (outcome) this.theirs.value = outcome.theirs;
   }
 }

@@ -14,6 +14,7 @@ import { MessageField } from "../message.tsx";
 import { Problem } from "../problem.tsx";
 import { isLive, disabledReason } from "../status.ts";
 import { hasSameValue } from "./changes.ts";
+import { WriteCheck } from "./check_notes.tsx";
 import type { Draft, Expiry } from "./draft.ts";
 import type { Item } from "./item.ts";
 import type { Stamp } from "./past.ts";
@@ -150,7 +151,7 @@ function ExpiryChoice({ draft }: { draft: Draft }) {
 
 export function Editor({ draft, lease, onDiscard }: Properties) {
   const field = useRef<HTMLTextAreaElement>(null);
-  useLeaveGuard(() => draft.isDirty.peek(), UNSAVED);
+  useLeaveGuard(() => draft.isDirty.peek(), UNSAVED, () => draft.once.isBusy.peek());
   useEffect(() => () => draft.once.end(), [draft]);
   useEffect(() => field.current?.focus(), []);
   const theirs = draft.theirs.value;
@@ -176,6 +177,7 @@ export function Editor({ draft, lease, onDiscard }: Properties) {
       <MessageField message={draft.message} />
       {theirs && <Changed draft={draft} theirs={theirs} onDiscard={onDiscard} />}
       {theirs === null && <Deleted draft={draft} lease={lease} onDiscard={onDiscard} />}
+      <WriteCheck once={draft.once} label="Store it anyway" inputs={draft.inputs} onAnyway={() => void draft.saveAnyway()} />
       <Problem text={draft.once.note.value} />
       {!hasConflict && (
         <div class="buttons actions">

@@ -10,7 +10,7 @@ import { elementsOf, type Entry, type Item, itemOf, type TxnResponse } from "./i
 import { PreviewError, type Previewer, type Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
 import { RevertLimits } from "./revert_limits.ts";
-import { recordWrite } from "./verdicts.ts";
+import { checkWhole } from "./whole_check.ts";
 
 /** The most comparisons, and the most operations, that a node accepts in one transaction. */
 const TXN_OPERATIONS_MAX = 512;
@@ -51,13 +51,10 @@ export function transactionOf(batch: KeyChange[]): string {
 }
 
 async function write(batches: KeyChange[][], recording: Recording): Promise<Result> {
-  const keys: string[] = [];
   for (const batch of batches) {
     const written = ({ succeeded }: TxnResponse) => (succeeded ? countsOf(batch.map(kindOf)) : NO_KEYS);
-    const { succeeded, revision } = await recording.write("txn", { body: transactionOf(batch) }, written);
+    const { succeeded } = await recording.write("txn", { body: transactionOf(batch) }, written);
     if (!succeeded) return { conflict: "Another client has written or deleted keys since the preview." };
-    keys.push(...batch.map(({ key }) => key));
-    recordWrite(keys, revision);
   }
   return {};
 }
@@ -85,6 +82,7 @@ export function importPreviewer(entries: Entry[], isSettings: boolean): Previewe
     const batches = batchesOf(changes);
     for (const batch of batches) await checkAccepted(batch, signal);
     await checkRoom(batches, signal);
+    const operations = changes.map(putOf);
     const same = entries.length - changes.length;
     return {
       button: "Import",
@@ -93,6 +91,8 @@ export function importPreviewer(entries: Entry[], isSettings: boolean): Previewe
       note: same ? `${plural(same, "key is", "keys are")} already up to date.` : "",
       warning: new RevertLimits().add(changes.flatMap(({ before }) => before ?? [])).warning,
       isAtomic: batches.length <= 1,
+      check: changes.length ? await checkWhole(operations, signal) : undefined,
+      operations,
       apply: (recording) => write(batches, recording),
     };
   };

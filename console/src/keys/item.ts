@@ -3,8 +3,7 @@
 import { messageHeader, newId, text as ask } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
-import { takeBackIfRejected, takeBacks } from "./take_back.ts";
-import { recordWrite } from "./verdicts.ts";
+import { type CheckMode, checkOptions, NO_WRITES, type Receipt, withWrite } from "./checks.ts";
 
 /** A key with its value, from the store or from a file. */
 export interface Entry {
@@ -122,13 +121,16 @@ export interface NewValue {
   ttlSeconds?: number | undefined;
 }
 
-export type Outcome = { isDone: true; revision: number } | { isDone: false; theirs: Item | null };
+export type Outcome = { isDone: true; receipt: Receipt } | { isDone: false; theirs: Item | null };
 
-/** A write to one key. Its idempotency key makes it safe to retry. */
+/** A write to one key. Its idempotency key, `id`, makes it safe to retry. */
 export interface Write {
+  id: string;
   key: string;
-  headers: Record<string, string>;
-  body: string;
+  value: NewValue | null;
+  seen: number;
+  message: string;
+  mode: CheckMode;
 }
 
 export interface TxnResponse {
@@ -151,29 +153,24 @@ export function operationOf(key: string, value: NewValue | null): string {
  * Build a conditional write. `seen` is the expected `modRevision`, or 0 for a new key. A null
  * `value` deletes the key.
  */
-export function prepare(key: string, value: NewValue | null, seen: number, message: string): Write {
-  const name = JSON.stringify(key);
-  const compare = `[{"key":${name},"target":"modRevision","value":${seen}}]`;
-  const body = `{"compare":${compare},"then":[${operationOf(key, value)}],"else":[{"get":{"key":${name}}}]}`;
-  return { key, headers: { "Idempotency-Key": newId(), ...messageHeader(message) }, body };
+export function prepare(key: string, value: NewValue | null, seen: number, message: string, mode: CheckMode): Write {
+  return { id: newId(), key, value, seen, message, mode };
 }
 
 /**
  * Send a write. If the key has changed, nothing is written and the outcome contains its current
  * state.
  */
-export async function write(change: Write): Promise<Outcome> {
-  const source = await ask("POST", "txn", { body: change.body, headers: change.headers });
+export async function write({ id, key, value, seen, message, mode }: Write): Promise<Outcome> {
+  const name = JSON.stringify(key);
+  const compare = `[{"key":${name},"target":"modRevision","value":${seen}}]`;
+  const body = `{"compare":${compare},"then":[${operationOf(key, value)}],"else":[{"get":{"key":${name}}}]}`;
+  const options = checkOptions(mode, { "Idempotency-Key": id, ...messageHeader(message) });
+  let headers = new Headers();
+  const source = await ask("POST", "txn", { body, ...options, onHeaders: (received) => (headers = received) });
   const response = parse(source);
-  const succeeded = child(response, "succeeded");
-  if (succeeded?.kind === "scalar" && succeeded.raw === "true") {
-    const revision = fieldOf<number>(response, "revision")!;
-    takeBacks.value = [];
-    recordWrite([change.key], revision);
-    void takeBackIfRejected(revision);
-    return { isDone: true, revision };
-  }
+  if (fieldOf(response, "succeeded")) return { isDone: true, receipt: withWrite(NO_WRITES, headers, fieldOf(response, "revision")!) };
   const results = child(response, "results");
-  if (results?.kind !== "array") return { isDone: false, theirs: await read(change.key) };
+  if (results?.kind !== "array") return { isDone: false, theirs: await read(key) };
   return { isDone: false, theirs: firstItem(child(child(results.items[0], "get"), "items"), source) };
 }

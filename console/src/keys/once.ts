@@ -5,33 +5,46 @@ import { useEffect } from "preact/hooks";
 
 import { isRetryable, isUnknown } from "../api.ts";
 import { failure } from "../texts.ts";
-import { type Outcome, type Write, write } from "./item.ts";
+import { type CheckReport, refusalOf } from "./checks.ts";
+import type { Outcome, Write } from "./item.ts";
+import { report, save } from "./saves.ts";
 
 const RETRY_MS = 1000;
 
 export class Once {
   readonly isBusy = signal(false);
   readonly note = signal("");
+  /** The report of an application that has refused the last request. */
+  readonly refusal = signal<CheckReport | null>(null);
+  /** The write of one key that is under way. */
+  readonly pending = signal<Write | null>(null);
   /** Whether the last request that returned null may have been applied. */
   isUnconfirmed = false;
   /** Set this to send no more requests. Unlike {@link end}, it lets a response arrive. */
   readonly isStopped = signal(false);
   private isCancelled = false;
+  private lastAttempt: Promise<Outcome> | undefined;
 
-  /** Stop retrying, and ignore any late response. */
+  /** Stop retrying, and ignore any late response. A notice reports what becomes of a pending write. */
   end(): void {
+    const pending = this.pending.peek();
+    if (pending && this.lastAttempt && !this.isCancelled) void report(pending, this.lastAttempt, this.isUnconfirmed);
     this.isCancelled = true;
   }
 
-  /** Send a write. Return null if it failed (`note` says why), or was stopped or cancelled. */
-  do(change: Write): Promise<Outcome | null> {
-    return this.until(() => write(change));
+  /** Send a write. Return null if it failed (`note` or `refusal` says why), or was stopped or cancelled. */
+  async do(change: Write): Promise<Outcome | null> {
+    this.pending.value = change;
+    const outcome = await this.until(() => (this.lastAttempt = save(change)));
+    this.pending.value = null;
+    return outcome;
   }
 
   /** Retry `request`, which must send the same body and idempotency key each time. */
   async until<T>(request: () => Promise<T>): Promise<T | null> {
     this.isBusy.value = true;
     this.note.value = "";
+    this.refusal.value = null;
     this.isUnconfirmed = false;
     try {
       while (!this.isCancelled && !this.isStopped.value) {
@@ -43,7 +56,9 @@ export class Once {
         } catch (error) {
           this.isUnconfirmed ||= isUnknown(error);
           if (!this.isUnconfirmed || !isRetryable(error)) {
-            this.note.value = failure(error) + (this.isUnconfirmed ? " An earlier attempt may have been applied." : "");
+            this.refusal.value = refusalOf(error);
+            const doubt = this.isUnconfirmed ? " An earlier attempt may have been applied." : "";
+            this.note.value = this.refusal.value ? "" : failure(error) + doubt;
             return null;
           }
           this.note.value = "The outcome is unknown. Retrying…";

@@ -11,7 +11,6 @@ import { route, to } from "../route.ts";
 import { below, may, mayWriteBelow, single } from "../session.ts";
 import { isLeaderless, isLive, isStale, disabledReason } from "../status.ts";
 import { follow } from "../stream.ts";
-import { Revert } from "./bulk.tsx";
 import { CreateKey } from "./create.tsx";
 import { DeleteBelow } from "./delete.tsx";
 import { DeployedNote } from "./deployed.tsx";
@@ -19,14 +18,14 @@ import { Detail } from "./detail.tsx";
 import { Folder } from "./folder.ts";
 import { FolderDialog } from "./folder_dialog.tsx";
 import { FolderHistory } from "./folder_history.tsx";
+import { MirrorProblems, MirrorSummary, useFolderMirrors } from "./folder_mirrors.tsx";
+import type { Reading } from "./mirrors.ts";
 import { Opened } from "./opened.ts";
 import { Rows } from "./rows.tsx";
 import { Search, SearchField, searches } from "./search.tsx";
 import { AUTOMATIC_KEYS_MAX, Sizes, usageText } from "./sizes.ts";
 import { SizesDialog } from "./sizes_dialog.tsx";
 import { SpaceNotes } from "./space_notes.tsx";
-import { VerdictNotes } from "./verdict_notes.tsx";
-import { followVerdicts, lastWrite, type Note, overlap } from "./verdicts.ts";
 
 const PREVIEW = 160;
 /** Delay before retrying a failed read. */
@@ -130,23 +129,7 @@ function Foot({ folder, sizes }: { folder: Folder; sizes: Sizes }) {
   );
 }
 
-function Verdicts({ prefix }: { prefix: string }) {
-  const rejection = useSignal<Note | null>(null);
-  const reverted = useSignal(0);
-  useEffect(() => {
-    if (lastWrite.value && !overlap(lastWrite.value.prefix, prefix)) lastWrite.value = null;
-  }, [prefix]);
-  useEffect(() => followVerdicts(prefix, lastWrite.value), [prefix, lastWrite.value, isLive.value]);
-  return (
-    <>
-      <VerdictNotes onFind={(note) => (rejection.value = note)} onRevert={(changeset) => (reverted.value = changeset)} />
-      {rejection.value && <FolderHistory prefix={rejection.value.verdict.prefix} onClose={() => (rejection.value = null)} />}
-      {reverted.value > 0 && <Revert changeset={reverted.value} onClose={() => (reverted.value = 0)} />}
-    </>
-  );
-}
-
-function Browser({ prefix }: { prefix: string }) {
+function Browser({ prefix, reading }: { prefix: string; reading: Reading }) {
   const { key, search } = route.value.query;
   const isOpen = may("read", below(prefix));
   const folder = useMemo(() => (isOpen ? new Folder(prefix) : null), [prefix, isOpen]);
@@ -190,6 +173,7 @@ function Browser({ prefix }: { prefix: string }) {
             <Problem text={folder.problem.value || sizes.problem.value} />
             <SpaceNotes prefix={prefix} />
             <DeployedNote prefix={prefix} />
+            <MirrorSummary prefix={prefix} reading={reading} />
             <Contents folder={folder} sizes={sizes} chosen={key} />
             <Foot folder={folder} sizes={sizes} />
           </>
@@ -208,10 +192,11 @@ function Browser({ prefix }: { prefix: string }) {
 
 export function KeysPage() {
   const prefix = useComputed(() => route.value.path).value;
+  const reading = useFolderMirrors(prefix);
   return (
     <>
-      <Verdicts prefix={prefix} />
-      <Browser prefix={prefix} />
+      <MirrorProblems prefix={prefix} reading={reading} />
+      <Browser prefix={prefix} reading={reading} />
     </>
   );
 }

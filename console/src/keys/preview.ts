@@ -6,6 +6,7 @@ import { useEffect } from "preact/hooks";
 import { failure } from "../texts.ts";
 import type { Counts, KeyChange } from "./changes.ts";
 import type { Recording } from "./recording.ts";
+import type { WholeCheck } from "./whole_check.ts";
 
 /** A key that a revert leaves as it is. */
 export interface Kept {
@@ -34,6 +35,10 @@ export interface Preview {
   warning?: string;
   /** Whether one transaction is enough. */
   isAtomic: boolean;
+  /** What applications say about it. It is missing if there is nothing to ask about. */
+  check: WholeCheck | undefined;
+  /** The whole change as operations in JSON text, unless the node checks it as a whole by itself. */
+  operations?: string[];
   apply: (recording: Recording) => Promise<Result>;
 }
 

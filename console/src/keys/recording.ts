@@ -6,8 +6,10 @@
 import { signal } from "@preact/signals";
 
 import { json, messageHeader, newId, type Options } from "../api.ts";
-import { type Counts, NO_KEYS, sum } from "./changes.ts";
+import { type Counts, NO_KEYS, sum, totalOf } from "./changes.ts";
+import { type CheckMode, checkOptions, NO_WRITES, withState, withWrite } from "./checks.ts";
 import type { Once } from "./once.ts";
+import { checkWhole, isRefused } from "./whole_check.ts";
 
 export class Recording {
   readonly message = signal("");
@@ -19,6 +21,10 @@ export class Recording {
   readonly isUnconfirmed = signal(false);
   /** While the recording is paused, the function that continues it. */
   readonly resume = signal<(() => void) | null>(null);
+  /** What the responses have said about checks and mirrors. */
+  readonly receipt = signal(NO_WRITES);
+  /** Whether the node asks applications about the next write. */
+  mode: CheckMode = "wait";
   private readonly once: Once;
 
   constructor(once: Once) {
@@ -39,17 +45,32 @@ export class Recording {
     }
   }
 
+  /** Ask applications about a change of several transactions, which then need no check. A refusal pauses the recording. */
+  async checkFirst(operations: string[]): Promise<void> {
+    while (this.mode === "wait") {
+      const check = await this.once.until(() => checkWhole(operations));
+      if (check === "notAsked") return;
+      if (check && isRefused(check)) this.once.refusal.value = check;
+      if (!check || this.once.refusal.value) {
+        await this.pause();
+        continue;
+      }
+      this.receipt.value = withState(this.receipt.value, check === "tooLarge" ? "unchecked" : check.state);
+      this.mode = "skip";
+    }
+  }
+
   /** Send a POST request. `countsOf` returns the keys that its response reports as written. */
   async write<T extends { revision: number }>(path: string, options: Options, countsOf: (response: T) => Counts): Promise<T> {
-    let recordedIn = 0;
+    let received = new Headers();
     let headers = {};
-    const onHeaders = (received: Headers): void => void (recordedIn = Number(received.get("Kvorum-Changeset")));
+    const onHeaders = (all: Headers): void => void (received = all);
     for (;;) {
       // With the same idempotency key, a retry reports the result and the changeset of a lost attempt.
       if (!this.isUnconfirmed.value) headers = this.newHeaders();
-      const response = await this.once.until(() => json<T>("POST", path, { ...options, headers, onHeaders }));
+      const response = await this.once.until(() => json<T>("POST", path, { ...options, ...checkOptions(this.mode, headers), onHeaders }));
       if (response) {
-        this.record(countsOf(response), recordedIn);
+        this.record(countsOf(response), received, response.revision);
         return response;
       }
       this.isUnconfirmed.value ||= this.once.isUnconfirmed;
@@ -62,7 +83,9 @@ export class Recording {
     return { "Idempotency-Key": newId(), "X-Kvorum-Changeset": changeset, ...messageHeader(this.message.value) };
   }
 
-  private record(counts: Counts, changeset: number): void {
+  private record(counts: Counts, headers: Headers, revision: number): void {
+    const changeset = Number(headers.get("Kvorum-Changeset"));
+    if (totalOf(counts)) this.receipt.value = withWrite(this.receipt.value, headers, revision);
     if (changeset) this.changesets.value = [...new Set([...this.changesets.value, changeset])];
     this.written.value = sum(this.written.value, counts);
     this.isUnconfirmed.value = false;

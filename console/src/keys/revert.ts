@@ -1,20 +1,40 @@
-/** Previews and runs the revert of a changeset. */
+/** Previews and runs the revert of a changeset. The node decides what happens to each key. */
 
 import { HttpError, text as ask } from "../api.ts";
 import { plural, visibleValue } from "../format.ts";
 import { child, parse } from "../json_text.ts";
 import { changeOf, type Counts, countsOf, type KeyChange, NO_KEYS, sum } from "./changes.ts";
+import { checkOptions, type CheckReport } from "./checks.ts";
 import { elementsOf } from "./item.ts";
-import { authorOf, originOf } from "./past.ts";
+import { authorOf, originOf, type Stamp } from "./past.ts";
 import { type Kept, PreviewError, type Previewer, type Result } from "./preview.ts";
 import type { Recording } from "./recording.ts";
-import { isLost, isWritten, type Page, type RevertedKey, runSteps } from "./revert_steps.ts";
-import { recordWrite } from "./verdicts.ts";
+
+interface RevertedKey extends Stamp {
+  key: string;
+  action: "restore" | "recreate" | "delete" | "keep" | "leaseEnded";
+  reason?: "lock" | "expired";
+}
+
+interface Page extends Stamp {
+  message: string | null;
+  items: RevertedKey[];
+  revision: number;
+  cursor?: string;
+  /** In a preview, the cursor that starts a revert which keeps the keys that are written after it. */
+  revertCursor?: string;
+  /** On the first page of a preview, what applications say about the whole revert. */
+  check?: CheckReport;
+}
 
 const KINDS = { restore: "changed", recreate: "added", delete: "deleted" } as const;
 const REASONS = { lock: "it belongs to a lock or an election", expired: "it would have expired by now" } as const;
 /** Values are read until the preview lists this many keys. The other keys are only counted. */
 const LISTED = 500;
+
+const isWritten = ({ action }: RevertedKey): boolean => action !== "keep" && action !== "leaseEnded";
+/** Whether the revert is incomplete without this key. */
+const isLost = ({ action, reason }: RevertedKey): boolean => action === "leaseEnded" && !reason;
 
 const pathOf = (changeset: number): string => `changesets/${changeset}/revert`;
 const countsIn = ({ items }: Page): Counts => countsOf(items.filter(isWritten).map(({ action }) => KINDS[action as keyof typeof KINDS]));
@@ -27,14 +47,20 @@ function reasonOf(item: RevertedKey): string {
 const keptOf = (item: RevertedKey): Kept => ({ key: item.key, reason: reasonOf(item), isLost: item.action === "leaseEnded" });
 
 async function revert(changeset: number, start: string | undefined, recording: Recording): Promise<Result> {
-  const left = await runSteps((cursor) => recording.write(pathOf(changeset), { query: { cursor } }, countsIn), recordWrite, start);
+  const left: RevertedKey[] = [];
+  let cursor = start;
+  do {
+    const page: Page = await recording.write(pathOf(changeset), { query: { cursor } }, countsIn);
+    left.push(...page.items.filter((item) => !isWritten(item)));
+    cursor = page.cursor;
+  } while (cursor);
   const lost = left.filter(isLost).length;
   return { kept: left.map(keptOf), shortfall: lost ? `The revert is incomplete: ${plural(lost, "key", "keys")} could not be restored.` : undefined };
 }
 
 async function readPage(changeset: number, cursor: string | undefined, values: boolean, signal: AbortSignal): Promise<string> {
   try {
-    return await ask("GET", pathOf(changeset), { query: { cursor, values }, signal });
+    return await ask("GET", pathOf(changeset), { query: { cursor, values }, signal, ...checkOptions("wait") });
   } catch (error) {
     if (!(error instanceof HttpError && error.status === 410)) throw error;
     throw new PreviewError(
@@ -50,6 +76,7 @@ export function revertPreviewer(changeset: number): Previewer {
     let counts = NO_KEYS;
     let page: Page | undefined;
     let pages = 0;
+    let check: CheckReport | undefined;
     do {
       const source = await readPage(changeset, page?.cursor, changes.length < LISTED, signal);
       page = JSON.parse(source) as Page;
@@ -57,6 +84,7 @@ export function revertPreviewer(changeset: number): Previewer {
       changes.push(...withValues.map((node) => changeOf(node, source)));
       kept.push(...page.items.filter((item) => !isWritten(item)).map(keptOf));
       counts = sum(counts, countsIn(page));
+      check ??= page.check;
       pages += 1;
       onRead(page.items.length);
     } while (page.cursor);
@@ -69,6 +97,7 @@ export function revertPreviewer(changeset: number): Previewer {
       kept,
       note: note.filter(Boolean).join(" "),
       isAtomic: pages === 1,
+      check,
       apply: (recording) => revert(changeset, start, recording),
     };
   };

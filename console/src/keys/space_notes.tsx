@@ -1,8 +1,7 @@
 /** Reports that the store is full, or that a folder is at or near a quota. */
 
-import { visible } from "../format.ts";
+import { overlap, visible } from "../format.ts";
 import { cluster } from "../status.ts";
-import { overlap } from "./verdicts.ts";
 
 const QUOTAS_SHOWN = 3;
 

@@ -23,7 +23,7 @@ window.fetch = (address, options) => {
   return ask(address, options);
 };
 """
-# Takes as much room above the editor as several verdicts do.
+# Takes as much room above the editor as several notices do.
 _ADD_NOTICES = """
 const notices = document.createElement("div");
 notices.style.minHeight = "700px";
