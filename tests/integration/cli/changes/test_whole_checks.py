@@ -38,8 +38,7 @@ class Settings:
 def shop(team: Team) -> Iterator[Team]:
     """Start the team's application."""
     team.replace({"low": 1, "high": 9})
-    mirror = team.client.mirror(team.prefix, type=Settings, application=("shop", "v1"))
-    with mirror.start(wait_s=TIMEOUT_S):
+    with team.client.mirror(team.prefix, type=Settings, application=("shop", "v1")):
         eventually(
             "its instance",
             lambda: [each.kind for each in team.client.mirrors(team.prefix).groups] == ["checking"],
