@@ -14,6 +14,7 @@ from kvorum.client import Client, PermissionDenied, TypeMismatch
 from tests.support.cli.command_line import CommandLine
 from tests.support.examples import commands, fits
 from tests.support.processes.nodes import NodeProcess
+from tests.support.wait import eventually
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/change-settings.md"
 FIRST_GUIDE = GUIDE.with_name("connect-an-application.md")
@@ -59,8 +60,7 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.delitem(sys.modules, "shop", raising=False)
-    monkeypatch.setattr("kvorum.cli.keys.verdict_wait.WAIT_S", 60)
-    monkeypatch.setattr("kvorum.cli.cluster.verdict_notes._STATUS_TIMEOUT_S", 60)
+    monkeypatch.setattr("kvorum.cli.mirrors.listing._STATUS_TIMEOUT_S", 60)
     monkeypatch.setattr("kvorum.client.sync.recorder.FLUSH_S", 60)
     for folder in ("users", "shop"):
         Path(folder).mkdir()
@@ -101,20 +101,20 @@ def test_the_guide(
         with client.lock("shop/cart"):  # The permissions of the first guide remain.
             client.put("shop/greeting", "hello")
         old = shop["Settings"]
-        shop["settings"].catch_up()
+        await_instances(client, "shop v42")
         reader.follow(ops)
         assert client.value(f"{PREFIX}rate_limit") == 50
         valid = str(client.get(f"{PREFIX}rate_limit").mod_revision)
         ops("put", f"{PREFIX}rate_limit", "5O", "--keep-rejected")
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as worker:
             assert (worker.current, worker.is_stale) == (old(50), True)
-        assert "shop v42 rejects" in ops("status", "--once").out
+        assert "rejects its settings" in ops("status", "--once").out
         check_other_users(reader, old, caplog)
 
         with reader.client("ops") as reading:
             assert [item.prefix for item in reading.retention.list()] == [PREFIX]
         assert fits(f"…ops …~ {PREFIX}rate_limit…", ops("history", "--prefix", PREFIX).out)
-        assert "shop v42 accepts" in ops("rollback", "--prefix", PREFIX, "--to", valid).err
+        assert "shop v42: in force" in ops("rollback", "--prefix", PREFIX, "--to", valid).err
         assert "rejects" not in ops("status", "--once").out
 
         reader.follow(ops)
@@ -127,38 +127,50 @@ def test_the_guide(
             v43.start(wait_s=60)
         reader.follow(ops)
         v43.start(wait_s=60)
+        await_instances(client, "shop v42", "shop v43")
         undo = delete_the_new_field(ops)
         assert v43.current.currency == "EUR"
-        assert "shop v43 accepts this change" in ops(*shlex.split(undo)).err
+        assert "shop v43: in force" in ops(*undo).err
 
         shop["settings"].catch_up()
         shop["settings"].stop()
-        client.delete_range(prefix=f"_mirrors/{PREFIX}@shop/verdict/v42/")  # As if it had expired.
+        await_instances(client, "shop v43")
         ops("put", f"{PREFIX}rate_limit", "null")  # Only v43 accepts this.
         ops("put", f"{PREFIX}maintenance", "true")
         v43.stop()
-        client.delete_range(prefix=f"_mirrors/{PREFIX}@shop/verdict/v43/")
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as rolled_back:
             assert rolled_back.current == old(50, maintenance=False)
             assert f"changed since: {PREFIX}maintenance, {PREFIX}rate_limit" in caplog.messages[-1]
+            await_instances(client, "shop v42")
             revert_as_listed(ops)
             assert rolled_back.current == old(50, maintenance=True)
     assert not reader.blocks
 
 
-def delete_the_new_field(ops: CommandLine) -> str:
-    """Check that each release gives its own verdict, and return the advised command."""
-    verdicts = ops("del", f"{PREFIX}currency", "--keep-rejected").err
-    assert "shop v42 accepts this change" in verdicts
-    assert "shop v43 rejects this change: currency is missing" in verdicts
-    return verdicts.partition("currency by ops: kvorum ")[2]
+def await_instances(client: Client, *releases: str) -> None:
+    def running() -> tuple[str, ...]:
+        return tuple(group.name for group in client.mirrors(PREFIX).groups if group.counts)
+
+    eventually(f"instances of {releases}", lambda: running() == releases)
+
+
+def advised_revert(output: str) -> list[str]:
+    [command] = re.findall(r"To undo changeset \d+: kvorum (.*)", output)
+    return shlex.split(command)
+
+
+def delete_the_new_field(ops: CommandLine) -> list[str]:
+    """Check that each release has its own result, and return the advised command."""
+    assert "shop v43 rejects this change" in ops("del", f"{PREFIX}currency", code=1).err
+    warnings = ops("del", f"{PREFIX}currency", "--keep-rejected").err
+    assert "shop v42: in force on 1 of 1" in warnings
+    assert "shop v43: in force on 0 of 1" in warnings
+    return advised_revert(warnings)
 
 
 def revert_as_listed(ops: CommandLine) -> None:
-    """Run one of the reverts that the status lists, and keep the valid change."""
-    status, _ = ops.shown("status", "--once")
-    assert f"To undo the change of {PREFIX}maintenance by ops" in status
-    ops(*shlex.split(status.partition("rate_limit by ops: kvorum ")[2].splitlines()[0]))
+    """Run the revert that the status lists, which keeps the valid change."""
+    ops(*advised_revert(ops.shown("status", "--once")[0]))
 
 
 def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixture) -> None:
@@ -168,8 +180,8 @@ def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixtu
     reader.root("user", "add", "pager", "--role", "pager", "--no-password")
     pager = reader.log_in("pager")
     warning = pager("put", f"{PREFIX}maintenance", "true", code=7).err
-    assert "rejects the settings below shop/settings/: the reason concerns keys that" in warning
-    assert "rejects" not in pager("status", "--once").out
+    assert ("an application rejects" in warning, "rate_limit" in warning) == (True, False)
+    assert "rate_limit" not in pager("status", "--once").out
     with reader.client("ops") as ops:
         with pytest.raises(PermissionDenied):
             list(ops.range(prefix=f"_mirrors/{PREFIX}@shop/"))
