@@ -15,6 +15,7 @@ from kvorum.client.tool_mirror import Listener, ToolMirror
 from kvorum.client.typed_settings.fields import KeysByPrefix
 from kvorum.file_mirror.definition import Definition
 from kvorum.file_mirror.validation import Judge
+from kvorum.schemas.checks import QUICK_S
 
 RELEASE = "mirror"
 ANONYMOUS = "kvorum"
@@ -50,7 +51,8 @@ class FileValidator(Validator[bytes]):
     @property
     @override
     def check_s(self) -> float:
-        return self._judge.check_s
+        # A command can be slow at any time, so a writer must always learn that it has started.
+        return max(self._judge.check_s, QUICK_S if self._judge.has_check else 0)
 
 
 def mirror_for(

@@ -219,7 +219,8 @@ class Service(Listener[bytes]):
 
     @override
     def failed(self, error: ClientError) -> None:
-        self._work.put(partial(self._fail_start, error))
+        # This waits, so that the mirror announces no retry of a fatal error.
+        self._work.call(partial(self._fail_start, error), is_question=False)
 
 
 def _remarks_of(result: Result[bytes]) -> set[Remark]:

@@ -288,7 +288,7 @@ def test_a_user_that_may_only_read_refuses_a_write(
                 assert ended(anonymous)[0] == 1
         with web.started("mirror", "app/", "app.conf", "--template", "t.j2"):
             eventually("an instance", lambda: "in force" in root("put", "app/a", "1").err)
-            assert "web mirror on " in root("del", "app/name", code=1).err
+            assert "mirror of web rejects" in root("del", "app/name", code=1).err
 
         # The manual's rolling reload, with a stand-in for systemctl
         [recipe] = re.findall(r"^--reload .*", MANUAL.read_text("utf-8"), re.MULTILINE)
