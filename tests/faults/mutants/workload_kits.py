@@ -14,6 +14,7 @@ from tests.simulator.workloads.administration import Administration
 from tests.simulator.workloads.base import Workload
 from tests.simulator.workloads.bulk import Bulk
 from tests.simulator.workloads.changesets import Changesets
+from tests.simulator.workloads.checked_writes import CheckedWrites
 from tests.simulator.workloads.continuous_backup import ContinuousBackup
 from tests.simulator.workloads.etcd import Etcd
 from tests.simulator.workloads.etcd_locks import EtcdLocks
@@ -52,6 +53,7 @@ WORKLOAD_KITS: Mapping[str, Callable[[int], Report]] = {
     "retention": partial(alone, Retention, ()),
     "changesets": partial(alone, Changesets, ("kill", "stalled disk")),
     "reverts": partial(alone, RevertedChanges, ("kill", "stalled disk")),
+    "checks": partial(alone, CheckedWrites, ("kill", "stalled disk", "isolate the leader")),
     "values": partial(alone, Values, ()),
     "administration": partial(alone, Administration, ()),
     "continuous backup": partial(alone, ContinuousBackup, ()),

@@ -55,6 +55,7 @@ ANY_VERSION = (b"if-match", b"*")
 LEASED = {"ttlSeconds": 60, "id": "leased"}
 COMPARE = {"key": "k", "target": "version", "op": ">", "value": 0}
 PUT = {"put": {"key": "k", "value": 1}}
+HELLO = {"prefix": "k", "host": "web-1", "pid": 1, "progress": {}}
 ROWS = (
     Row("GET", "/livez", None),
     Row("GET", "/readyz", None),
@@ -110,8 +111,11 @@ ROWS = (
     Row("GET", "/history/keys?prefix=k&revision=1", (READ, prefix_range(b"k"))),
     Row("GET", "/changesets/{number}/revert", (BOTH, KEY)),
     Row("POST", "/changesets/{number}/revert", (BOTH, KEY)),
-    Row("GET", "/changesets/{number}/take-back", (BOTH, KEY)),
-    Row("POST", "/changesets/{number}/take-back", (BOTH, KEY)),
+    Row("POST", "/checks", (BOTH, KEY), {"operations": [PUT]}),
+    Row("GET", "/mirrors"),
+    Row("POST", "/mirrors/stream", (READ, prefix_range(b"k")), HELLO),
+    Row("POST", "/mirrors/answers", "", {"ticket": "unknown n1", "number": 1}),
+    Row("POST", "/mirrors/reports", "", {"ticket": "unknown n1", "number": 1, "progress": {}}),
     Row("GET", "/usage?prefix=k", (READ, prefix_range(b"k"))),
     Row("GET", "/history?key=k", (READ, KEY)),
     Row("DELETE", "/keys?start=k&end=k%00", (WRITE, KEY)),

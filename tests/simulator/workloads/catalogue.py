@@ -6,6 +6,7 @@ from tests.simulator.workloads.administration import Administration
 from tests.simulator.workloads.base import Workload
 from tests.simulator.workloads.bulk import Bulk
 from tests.simulator.workloads.changesets import Changesets
+from tests.simulator.workloads.checked_writes import CheckedWrites
 from tests.simulator.workloads.continuous_backup import ContinuousBackup
 from tests.simulator.workloads.copies import Copies
 from tests.simulator.workloads.corruption import Corruption
@@ -30,6 +31,7 @@ WORKLOADS: tuple[type[Workload], ...] = (
     Quotas,
     Changesets,
     RevertedChanges,
+    CheckedWrites,
     Values,
     StaleAge,
     Administration,

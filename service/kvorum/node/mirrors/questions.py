@@ -108,6 +108,10 @@ class Questions:
         exchange.handle(Ask, self._on_ask)
         exchange.handle(ForwardedAnswer, self._on_answer)
 
+    @property
+    def is_busy(self) -> bool:
+        return bool(self._busy or self._waiting)
+
     def paces(self) -> dict[str, Pace]:
         """Return the pace of the quickest instance of each record."""
         now_s = self._now_s()

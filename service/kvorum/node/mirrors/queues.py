@@ -278,6 +278,10 @@ class Queues:
             del self._queues[records]
 
     @property
+    def is_busy(self) -> bool:
+        return bool(self._queues or self._asker.open)
+
+    @property
     def count(self) -> int:
         return sum(queue.count for queue in self._queues.values())
 

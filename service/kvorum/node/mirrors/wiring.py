@@ -34,6 +34,11 @@ class RunningMirrors:
         self._is_publishing = False
         context.metrics.mirrors.sample_from(self._sample)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether no write waits for a check, and no question is open on this node."""
+        return not (self._queues.is_busy or self.questions.is_busy)
+
     def tick(self) -> None:
         self.instances.tick()
         self.questions.tick()

@@ -1,0 +1,265 @@
+"""The list of instances, and the wait until a change is in force on them."""
+
+import asyncio
+from contextlib import AsyncExitStack
+
+import pytest
+
+from kvorum.errors import FutureRevision, InvalidRequest, Overloaded
+from kvorum.mvcc.commands import PutOp
+from kvorum.mvcc.types import Label
+from kvorum.node.mirrors import instances
+from kvorum.raft.messages import StatusNote
+from kvorum.schemas.checks import CheckState
+from kvorum.schemas.instances import (
+    SILENT_S,
+    WORKING_S,
+    GroupKind,
+    Hello,
+    Progress,
+    Rollout,
+    Stuck,
+)
+from kvorum.schemas.instances import InstanceState as State
+from kvorum.schemas.verdicts import Remark
+from tests.integration.node.mirrors.shop import TYPO, now_s, shop_of
+from tests.support.node.instances import instance_at, record_of
+from tests.support.virtual_time import in_virtual_time
+
+
+async def after_put(shop, value=b"6", mode="wait", react=lambda _revision: None):
+    """Write a setting, and wait as the CLI does. Return the last response and the time it took."""
+    outcome = await shop.start_put("s/rate", value, mode)
+    react(outcome.revision)
+    start_s, followers = now_s(), outcome.check.followers
+    while True:
+        found = await shop.mirrors(outcome.revision, 5, followers=followers, is_brief=True)
+        if not found.is_waiting:
+            return found, now_s() - start_s
+
+
+def later(seconds, action, *arguments):
+    asyncio.get_running_loop().call_later(seconds, action, *arguments)
+
+
+@in_virtual_time
+async def test_the_wait_ends_once_the_instances_of_all_members_have_the_change():
+    async with shop_of() as shop, instance_at(shop.holder) as a, instance_at(shop.leader) as b:
+        b.answers_to = shop.writer
+
+        def react(revision):
+            later(0.1, a.report, revision)
+            later(0.3, b.report, revision)
+
+        found, seconds = await after_put(shop, react=react)
+        [group] = found.groups
+        assert (found.rollout, found.silent_members) == (Rollout.COMPLETE, [])
+        assert (group.name, group.counts, group.instances) == ("shop v1", {State.IN_FORCE: 2}, [])
+        assert 0.3 <= seconds < 0.45
+
+
+@in_virtual_time
+async def test_a_write_that_ends_outside_the_prefix_needs_only_its_last_change():
+    async with shop_of() as shop, instance_at(shop.holder) as instance:
+        instance.report((await shop.start_put("s/rate", b"6")).revision)
+        last = await shop.start_put("zone", b"1")
+        assert (await shop.mirrors(last.revision, 5, b"")).rollout is Rollout.COMPLETE
+        with pytest.raises(FutureRevision):
+            await shop.mirrors(last.revision + 1)
+
+
+@in_virtual_time
+@pytest.mark.parametrize(
+    ("checks", "rollout"), [(True, Rollout.INCOMPLETE), (False, Rollout.COMPLETE)]
+)
+async def test_only_the_first_writer_waits_for_a_silent_instance(checks, rollout):
+    async with shop_of() as shop, instance_at(shop.holder, checks=checks, host="hung\x1b"):
+        found, seconds = await after_put(shop)
+        [[instance]] = [group.instances for group in found.groups]
+        assert (found.rollout, instance.state, instance.host) == (
+            rollout,
+            State.SILENT,
+            r"hung\x1b",
+        )
+        assert seconds == pytest.approx(SILENT_S, abs=0.6)
+        found, seconds = await after_put(shop, b"7")
+        assert (found.rollout, seconds < 0.2) == (rollout, True)
+        name = "shop v1" if checks else "plain mirror"
+        labels = {"prefix": "s/", "application": name, "state": "silent"}
+        assert shop.cluster[shop.holder_id].sample("kvorum_mirror_problems", **labels) == 1
+
+
+@in_virtual_time
+@pytest.mark.parametrize(
+    ("finish_s", "rollout", "waited_s"),
+    [((30, 60, 90), Rollout.COMPLETE, 90), ((10, 20, 200), Rollout.INCOMPLETE, 20 + WORKING_S)],
+)
+async def test_a_rolling_reload_is_awaited_while_instances_finish(finish_s, rollout, waited_s):
+    async with shop_of() as shop, AsyncExitStack() as stack:
+        nodes = shop.holder, shop.leader, shop.holder
+        hosts = [await stack.enter_async_context(instance_at(node)) for node in nodes]
+
+        def react(revision):
+            for host, seconds in zip(hosts, finish_s, strict=True):
+                host.report(revision - 1, revision)
+                later(seconds, host.report, revision)
+
+        found, seconds = await after_put(shop, react=react)
+        assert (found.rollout, seconds) == (rollout, pytest.approx(waited_s, abs=0.7))
+        assert all(each.since_ms for each in found.groups[0].instances)
+
+
+@in_virtual_time
+@pytest.mark.parametrize(
+    ("state", "checks", "rollout"),
+    [
+        (State.REJECTS, True, Rollout.REJECTED),
+        (State.REJECTS, False, Rollout.INCOMPLETE),
+        (State.CANNOT_CHECK, True, Rollout.INCOMPLETE),
+        (State.RELOAD_FAILS, False, Rollout.INCOMPLETE),
+    ],
+)
+async def test_a_stuck_instance_ends_the_wait_at_once(state, checks, rollout):
+    async with shop_of() as shop, instance_at(shop.holder, checks=checks) as instance:
+
+        def react(revision):
+            instance.report(revision - 1, revision, Stuck(state, revision, "why\n"))
+
+        found, seconds = await after_put(shop, react=react)
+        [listed] = found.groups[0].instances
+        assert (found.rollout, listed.state, listed.problem) == (rollout, state, r"why\n")
+        assert seconds < 0.2
+
+
+@in_virtual_time
+async def test_a_rejection_names_the_changeset_of_its_key_and_not_a_later_one():
+    async with shop_of() as shop, instance_at(shop.holder) as instance:
+        valid = shop.leader.revision
+        first = await shop.start_put("s/low", b"9", "skip")
+        typo = await shop.start_put("s/a", b"1", "skip", label=Label())
+        await shop.start_put("s/rate", TYPO, "skip", label=Label(typo.changeset))
+        switch = (await shop.start_put("s/off", b"1", "skip")).revision
+        problems = [Remark("s/rate", "no integer"), Remark("s/", "low exceeds high")]
+        instance.report(valid, switch, Stuck(State.REJECTS, switch, "invalid", problems))
+        [group] = (await shop.mirrors(switch)).groups
+        named = [(each.key, each.changeset) for each in group.problems]
+        assert named == [("s/rate", typo.changeset), ("s/", first.revision)]
+
+
+@in_virtual_time
+async def test_a_release_that_ends_after_its_check_fails_only_that_write():
+    async with shop_of() as shop, instance_at(shop.holder) as instance:
+        found, seconds = await after_put(shop, react=lambda _: instance.close())
+        assert (found.rollout, found.groups[0].kind) == (Rollout.INCOMPLETE, GroupKind.ENDED)
+        assert seconds < SILENT_S + 0.6
+        outcome = await shop.start_put("s/rate", b"7", "wait")
+        assert outcome.check.followers == ""
+
+
+@in_virtual_time
+async def test_a_member_that_is_down_costs_no_wait_and_ends_no_release():
+    async with shop_of() as shop, instance_at(shop.holder):
+        found, seconds = await after_put(shop, react=lambda _: shop.cluster.isolate(shop.holder_id))
+        assert (found.rollout, len(found.silent_members)) == (Rollout.COMPLETE, 1)
+        assert seconds < 0.1
+
+
+@in_virtual_time
+async def test_the_followers_of_a_write_leave_out_the_mirrors_between_its_keys():
+    async with (
+        shop_of() as shop,
+        instance_at(shop.holder, "a/", checks=False) as mirror,
+        instance_at(shop.holder, "m/", progress=Progress()),
+    ):
+        outcome = await shop.writer.write("id", (), [PutOp(b"a/1", b"1"), PutOp(b"z/1", b"1")])
+        mirror.report(outcome.revision)
+        found = await shop.mirrors(outcome.revision, 5, b"", followers=outcome.check.followers)
+        assert ([group.prefix for group in found.groups], found.rollout) == (["a/"], "complete")
+
+
+@in_virtual_time
+@pytest.mark.parametrize(
+    ("missed", "state"),
+    [("nothing", State.IN_FORCE), ("put", State.SILENT), ("delete", State.SILENT)],
+)
+async def test_an_instance_that_returns_after_a_compaction_is_judged_by_the_keys(missed, state):
+    async with shop_of() as shop:
+        await shop.put("s/other", b"1")
+        revision = shop.writer.revision
+        if missed == "put":
+            await shop.put("s/rate", b"6")
+        elif missed == "delete":
+            await shop.writer.delete("id", b"s/rate")
+        last = await shop.start_put("elsewhere", b"1")
+        await shop.writer.compact("compact", last.revision)
+        async with instance_at(shop.holder, progress=Progress(revision, revision, 2)):
+            assert (await shop.mirrors(wait_s=10)).groups[0].counts == {state: 1}
+
+
+@in_virtual_time
+async def test_a_revision_from_before_a_restore_does_not_count():
+    async with shop_of() as shop, instance_at(shop.holder, progress=Progress(900, 900, 1)):
+        assert (await shop.mirrors()).groups[0].counts == {State.PENDING: 1}
+
+
+@in_virtual_time
+async def test_a_compaction_does_not_make_a_running_instance_stale():
+    async with shop_of() as shop, instance_at(shop.holder):
+        for _ in range(3):
+            outcome = await shop.start_put("elsewhere", b"1")
+            await shop.writer.compact(shop.writer.new_request_id(), outcome.revision)
+        assert (await shop.mirrors(outcome.revision)).groups[0].counts == {State.IN_FORCE: 1}
+
+
+@in_virtual_time
+async def test_a_new_stream_replaces_its_predecessor_on_any_node():
+    async with shop_of() as shop, instance_at(shop.holder) as old:
+        async with instance_at(shop.leader, previous=old.held.ticket):
+            assert (await shop.mirrors()).groups[0].counts == {State.IN_FORCE: 1}
+        assert not old.held.is_open
+
+
+@in_virtual_time
+async def test_an_isolated_node_ends_its_streams():
+    async with shop_of() as shop, instance_at(shop.holder) as instance:
+        shop.cluster.isolate(shop.holder_id)
+        await shop.cluster.until(lambda: not instance.held.is_open)
+
+
+@in_virtual_time
+async def test_a_release_with_only_a_watch_cannot_be_asked():
+    async with shop_of() as shop:
+        end_watch = shop.holder.mirrors.add_watch(record_of())
+        await asyncio.sleep(0.1)
+        assert await shop.put("s/rate", TYPO) is CheckState.UNCHECKED
+        assert [group.kind for group in (await shop.mirrors()).groups] == [GroupKind.UNASKED]
+        end_watch()
+        await asyncio.sleep(0.1)
+        assert (await shop.mirrors()).groups == []
+
+
+@in_virtual_time
+async def test_streams_have_a_limit_and_must_name_their_own_prefix(monkeypatch):
+    monkeypatch.setattr(instances, "INSTANCES_MAX", 1)
+    async with shop_of() as shop:
+        with pytest.raises(InvalidRequest, match="record"):
+            await shop.holder.mirrors.open_stream(Hello("t/", "", 1, Progress(), "", record_of()))
+        async with instance_at(shop.holder):
+            with pytest.raises(Overloaded, match="limit of 1 running mirrors"):
+                await shop.holder.mirrors.open_stream(Hello("s/", "", 1, Progress()))
+        async with instance_at(shop.holder):
+            assert shop.cluster[shop.holder_id].counted("kvorum_mirror_instances") == 1
+
+
+@in_virtual_time
+async def test_peer_messages_stay_small_with_many_instances():
+    async with shop_of() as shop, AsyncExitStack() as stack:
+        for _ in range(200):
+            await stack.enter_async_context(instance_at(shop.holder))
+        sizes = []
+        shop.cluster.network.hold(
+            lambda note: isinstance(note, StatusNote) and sizes.append(len(note.report))
+        )
+        found, _ = await after_put(shop)
+        assert found.groups[0].counts == {State.SILENT: 200}
+        assert max(sizes) < 1000
