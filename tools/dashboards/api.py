@@ -1,4 +1,4 @@
-"""The API dashboard: HTTP and gRPC requests, watches, TLS and process resources."""
+"""The API dashboard: HTTP and gRPC requests, watches, mirrors, TLS and process resources."""
 
 from tools.dashboards.promql import (
     ETCD_CALLS,
@@ -194,6 +194,42 @@ _WATCHES = (
     ),
 )
 
+_MIRRORS = (
+    Panel(
+        "Checks by result",
+        "Writes below a checked prefix. refused: an application has rejected the change. "
+        "unchecked: it has not answered in time, so a typo may be stored. invalid: the settings "
+        "were invalid already.",
+        by("result", increase("kvorum_checks_total", "result")),
+        Kind.BARS,
+        width=6,
+        no_data_text="none",
+    ),
+    Panel(
+        "Check duration (p99)",
+        "How long writes wait for applications. After 2 s, most proceed unchecked.",
+        by("instance", quantile(0.99, "kvorum_check_seconds", "instance")),
+        unit="s",
+        steps=above((1, RED)),
+        width=6,
+        no_data_text="no checks",
+    ),
+    Panel(
+        "Running mirrors",
+        "The instances that have their stream on each node. kvorum mirrors lists them.",
+        by("instance", "kvorum_mirror_instances{@node}"),
+        width=6,
+    ),
+    Panel(
+        "Stuck or stale mirrors",
+        "The instances that lack the stored settings. Normally none. See "
+        "docs/runbooks/stuck-mirror.md.",
+        by("application, state", "sum by (application, state) (kvorum_mirror_problems{@node})"),
+        width=6,
+        no_data_text="none",
+    ),
+)
+
 _PROCESS = (
     Panel(
         "Event-loop lag (p99)",
@@ -324,12 +360,13 @@ _SECURITY = (
 API = Dashboard(
     "api",
     "API",
-    "HTTP and gRPC requests, watches, TLS and process resources.",
+    "HTTP and gRPC requests, watches, mirrors, TLS and process resources.",
     (
         Row("HTTP", _REST),
         Row("gRPC", _GRPC),
         Row("Users", _USERS),
         Row("Watches and limits", _WATCHES),
+        Row("Checks and mirrors", _MIRRORS),
         Row("TLS and audit", _SECURITY),
         Row("Process", _PROCESS),
     ),

@@ -42,9 +42,31 @@ tests:
         exp_alerts:
           - exp_labels: {job: kv, prefix: pay/, application: pay, severity: warning}
             exp_annotations:
-              summary: "kv: pay rejects or cannot check the settings below pay/"
+              summary: "kv: pay rejects the settings below pay/"
               description: "pay keeps its last valid settings, and ignores every change below pay/ until that is fixed. kvorum status names the cause."
               runbook_url: "docs/runbooks/rejected-settings.md"
+
+  - name: "KvorumMirrorStuck: one alert for the instances of all nodes, without those that only reject"
+    interval: 1m
+    input_series:
+      - series: 'kvorum_mirror_problems{job="kv", instance="n1", prefix="pay/", application="pay v1", state="reloadFails"}'
+        values: 1x15
+      - series: 'kvorum_mirror_problems{job="kv", instance="n2", prefix="pay/", application="pay v1", state="silent"}'
+        values: 2x15
+      - series: 'kvorum_mirror_problems{job="kv", instance="n2", prefix="pay/", application="web v1", state="rejects"}'
+        values: 1x15
+    alert_rule_test:
+      - alertname: KvorumMirrorStuck
+        eval_time: 9m
+        exp_alerts: []
+      - alertname: KvorumMirrorStuck
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: kv, prefix: pay/, application: pay v1, severity: warning}
+            exp_annotations:
+              summary: "kv: 3 instances of pay v1 lack the settings below pay/"
+              description: "These instances of pay v1 are stuck or stale, and run with older settings. kvorum mirrors pay/ names their hosts and the reason."
+              runbook_url: "docs/runbooks/stuck-mirror.md"
 
   - name: "KvorumStoreQuotaLow: 91 % used; no alert without a quota"
     interval: 1m

@@ -41,7 +41,7 @@ async def service_of(api, user):
 async def shop(user="web"):
     async with api_of() as api:
         await api.secure()
-        users = (await service_of(api, "root")).users
+        users = api.node.member.auth.internal.users
         for name, grants in USERS.items():
             await users.change(AddRole(name))
             for access, prefix in grants:

@@ -57,6 +57,7 @@ class _Session:
         self.events: asyncio.Queue[tuple[Ticket | Question, int]] = asyncio.Queue()
         self.keys: _Keys = {}
         self.ticket = ""
+        self.opened = asyncio.Event()
         self.is_over = False
         self._loop = asyncio.get_running_loop()
         self._context = copy_context()
@@ -99,8 +100,7 @@ class CheckedWrites(Workload):
         home = next(machine for machine in machines if machine.node is not None)
         self._open(session, home)
         answering = asyncio.ensure_future(self._answer_all(session, home, is_reliable=True))
-        while not session.ticket:
-            await asyncio.sleep(0.05)
+        await session.opened.wait()
         for node in self.cluster.running:
             value = b'%s %s"' % (_TYPO, self.new_id().encode())
             with suppress(SettingsRejected):
@@ -151,6 +151,7 @@ class CheckedWrites(Workload):
             event, revision = await session.events.get()
             if isinstance(event, Ticket):
                 session.ticket = event.ticket
+                session.opened.set()
                 continue
             accident = 1.0 if is_reliable else self.random.random()
             machine = home if is_reliable or self.random.random() < 0.7 else self.machine()

@@ -524,7 +524,7 @@ groups:
         expr: |
           histogram_quantile(0.99,
             sum by (namespace, job, route, method, le) (rate(
-              kvorum_http_request_duration_seconds_bucket{route=~"/batch|/changesets/{number}/revert|/changesets/{number}/take-back|/increment/{key}|/key/{key}|/keys|/txn"}[5m]
+              kvorum_http_request_duration_seconds_bucket{route=~"/batch|/changesets/{number}/revert|/increment/{key}|/key/{key}|/keys|/txn"}[5m]
             ) or rate(
               kvorum_grpc_request_duration_seconds_bucket{method=~"etcdserverpb.KV/.+"}[5m]
             ))
@@ -714,11 +714,24 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.job }}: {{ $labels.application }} rejects or cannot check the settings below {{ $labels.prefix }}"
+          summary: "{{ $labels.job }}: {{ $labels.application }} rejects the settings below {{ $labels.prefix }}"
           description: >-
             {{ $labels.application }} keeps its last valid settings, and ignores every change below
             {{ $labels.prefix }} until that is fixed. kvorum status names the cause.
           runbook_url: docs/runbooks/rejected-settings.md
+
+      # A reload may take ten minutes. The alert above covers the instances that reject their settings.
+      - alert: KvorumMirrorStuck
+        expr: sum by (namespace, job, prefix, application) (kvorum_mirror_problems{state!="rejects"} or kvorum_mirror_problems{application="plain mirror"}) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.job }}: {{ $value }} instances of {{ $labels.application }} lack the settings below {{ $labels.prefix }}"
+          description: >-
+            These instances of {{ $labels.application }} are stuck or stale, and run with older settings.
+            kvorum mirrors {{ $labels.prefix }} names their hosts and the reason.
+          runbook_url: docs/runbooks/stuck-mirror.md
 
       - alert: KvorumStoreQuotaLow
         expr: |

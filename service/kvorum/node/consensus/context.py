@@ -131,9 +131,9 @@ def registration_index(member: NodeId, machine: StateMachine, log: LogView) -> I
     return None
 
 
-def commands_about(member: NodeId, entry: Entry) -> Sequence[Command]:
-    """Return the commands of an entry if it mentions ``member``. Other entries are not decoded."""
-    if entry.kind is EntryKind.COMMANDS and member.encode() in entry.data:
+def commands_about(name: str, entry: Entry) -> Sequence[Command]:
+    """Return the commands of an entry if it mentions ``name``. Other entries are not decoded."""
+    if entry.kind is EntryKind.COMMANDS and name.encode() in entry.data:
         with suppress(ValueError):  # The applier handles an unreadable committed entry.
             return decode_batch(entry.data)[1]
     return ()

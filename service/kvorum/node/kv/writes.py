@@ -23,7 +23,7 @@ take longer than outcomes are kept. It is then submitted again, so that every te
 """
 
 import re
-from asyncio import Future, get_running_loop
+from asyncio import Future, get_running_loop, sleep
 from collections.abc import Sequence
 from functools import partial
 from itertools import pairwise
@@ -294,6 +294,7 @@ _UNIT_WEIGHT: Final = frozenset(
     (Put, Delete, Increment, IncrementWithTtl, LeaseGrant, LeaseKeepAlive)
 )
 """Commands whose cost does not depend on the contents of the store."""
+_AUTHORIZED_AT_ONCE: Final = 2000
 
 
 def _permissions_for(txn: Transaction, permissions: Permissions) -> Permissions:
@@ -480,9 +481,11 @@ class ReadWriteService(ReadService):
         command = Txn("", (), tuple(ops))
         if ops:
             await self.catch_up()
-        for _, keys in needs_of(command):
+        for count, (_, keys) in enumerate(needs_of(command), 1):
             self._permissions.check_keys(Access.WRITE, keys)
             self._permissions.check_keys(Access.READ, keys)
+            if count % _AUTHORIZED_AT_ONCE == 0:
+                await sleep(0)
         return await self._shared.checks.try_out(command, self._permissions, self.catch_up)
 
     async def check_whole(

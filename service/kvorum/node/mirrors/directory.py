@@ -2,14 +2,19 @@
 
 Each holder announces its holdings when they change, and then repeats only their version. Holdings
 that are not repeated expire. A node that holds nothing sends nothing.
+
+A node that has just started has heard no announcement yet. It expects instances of the records
+whose verdicts are in its recovered state or log, so that its first writes are checked too.
 """
 
 import asyncio
 from collections.abc import Callable, Iterable
+from itertools import chain
 from math import inf
 from typing import Final, NamedTuple
 
-from kvorum.node.consensus.context import NodeContext
+from kvorum.mvcc.commands import Put, PutOp, Txn, parts_of
+from kvorum.node.consensus.context import NodeContext, commands_about
 from kvorum.node.mirrors.notes import (
     Acknowledged,
     AnnounceAgain,
@@ -22,8 +27,9 @@ from kvorum.node.mirrors.prefixes import Prefixes
 from kvorum.node.mirrors.records import parts_of_record
 from kvorum.node.mirrors.verdicts import stored_records
 from kvorum.node.waiters import complete
-from kvorum.raft.types import NodeId
+from kvorum.raft.types import Index, NodeId
 from kvorum.schemas.checks import CHECK_S
+from kvorum.schemas.verdicts import VERDICT, parse_verdict_key
 
 ANNOUNCE_S: Final = 0.5
 EXPIRY_S: Final = 3.0
@@ -34,6 +40,7 @@ REMEMBERED_S: Final = 120.0
 """How long a record without instances can be reported as ended."""
 REMEMBERED_MAX: Final = 4096
 _SCAN_S: Final = 1.0
+_LOGGED_ENTRIES_MAX: Final = 2000
 _NOTHING: Final = Holdings()
 
 
@@ -62,7 +69,8 @@ class Directory:
         self._holders: dict[str, dict[NodeId, Pace]] = {}
         self._watched: frozenset[str] = frozenset()
         self._lost_s: dict[str, float] = {}  # when each record lost its last holder, oldest first
-        self._stored: frozenset[str] = frozenset()
+        self._logged = _logged_records(context)
+        self._stored = stored_records(context.machine) | self._logged
         self._scanned_s, self._scanned_revision = -inf, 0
         self._by_prefix: dict[bytes, list[str]] = {}
         self._returning: frozenset[str] = frozenset()
@@ -72,6 +80,7 @@ class Directory:
         self._acknowledgement: asyncio.Future[None] | None = None
         exchange.handle(Acknowledged, self._on_acknowledged)
         exchange.handle(AnnounceAgain, self._on_request)
+        self._merge()
 
     # --- Queries -----------------------------------------------------------------------
 
@@ -142,7 +151,7 @@ class Directory:
         machine = self._context.machine
         if machine.revision != self._scanned_revision:
             self._scanned_s, self._scanned_revision = self._now_s(), machine.revision
-            if (stored := stored_records(machine)) != self._stored:
+            if (stored := stored_records(machine) | self._logged) != self._stored:
                 self._stored = stored
                 self._merge()
 
@@ -150,7 +159,10 @@ class Directory:
         now_s = self._now_s()
         if self._joined_s == inf and self._context.leadership.leader is not None:
             self._joined_s = now_s
-        if now_s - self._scanned_s >= _SCAN_S or now_s < self._joined_s + RETURN_S:
+        is_starting = now_s < self._joined_s + RETURN_S
+        if self._logged and not is_starting:
+            self._logged, self._scanned_revision = frozenset(), 0
+        if is_starting or now_s - self._scanned_s >= _SCAN_S:
             self.scan()
         if self._holdings != _NOTHING:
             self._repeat_announcements(now_s)
@@ -212,6 +224,18 @@ class Directory:
         self._by_prefix = _by_prefix({*holders, *self._watched, *self._stored, *self._returning})
         plain = (prefix.encode() for each in members.values() for prefix in each.prefixes)
         self.followed.replace((*self._by_prefix, *plain))
+
+
+def _logged_records(context: NodeContext) -> frozenset[str]:
+    """Return the verdicts that the newest of the recovered, unapplied log entries write."""
+    log, mark = context.raft.log, f"/{VERDICT}".encode()
+    entries = log.page(Index(context.machine.applied_index + 1), log.last_index)
+    marked = [entry for entry in entries if mark in entry.data][-_LOGGED_ENTRIES_MAX:]
+    keys = set[bytes]()
+    for command in chain.from_iterable(commands_about(f"/{VERDICT}", entry) for entry in marked):
+        parts = parts_of(command) if isinstance(command, Txn) else (command,)
+        keys.update(part.key for part in parts if isinstance(part, Put | PutOp))
+    return frozenset(filter(parse_verdict_key, (key.decode(errors="replace") for key in keys)))
 
 
 def _by_prefix(records: Iterable[str]) -> dict[bytes, list[str]]:

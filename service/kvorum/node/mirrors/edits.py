@@ -33,6 +33,7 @@ from kvorum.schemas.lease_ids import has_own_ttl
 from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
 
 _OWN: Final = tuple(prefix.encode() for prefix in OWN_PREFIXES)
+_EDITS_AT_ONCE: Final = 5000
 _UNBOUNDED: Final = 1 << 62
 _NEW_TTL: Final = implicit_lease_id(0)
 """Stands for the lease that a key with a TTL will get."""
@@ -66,6 +67,8 @@ def concerned_prefixes(
 ) -> dict[bytes, bool]:
     """Return the prefixes that any branch of a command writes, and whether it writes a setting."""
     found: dict[bytes, bool] = {}
+    if not prefixes.may_be_written_by(command):
+        return found
     for part in parts_of(command) if isinstance(command, Txn | EtcdTxn) else (command,):
         if isinstance(part, DeleteOp) and part.end is not None:
             found |= dict.fromkeys(prefixes.overlapping(_range_of(part)), True)
@@ -106,6 +109,8 @@ async def edits_of(
         edits.append(edit)
         if len(edits) > CHECK_OPERATIONS_MAX:
             raise TooManyEdits
+        if len(edits) % _EDITS_AT_ONCE == 0:
+            await asyncio.sleep(0)
     return edits
 
 

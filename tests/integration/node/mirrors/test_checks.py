@@ -19,6 +19,7 @@ from kvorum.mvcc.commands import (
 from kvorum.mvcc.types import Label, Status
 from kvorum.node.api import ATTEMPT, RevertPosition, SettingsRejected
 from kvorum.node.mirrors import edits, queues
+from kvorum.raft.messages import Propose
 from kvorum.schemas.checks import CHECK_S, CheckState
 from kvorum.schemas.instances import Progress
 from kvorum.schemas.verdicts import Remark
@@ -282,7 +283,7 @@ async def test_a_retry_gets_the_first_outcome_instead_of_a_refusal():
 @in_virtual_time
 async def test_a_refusal_after_an_attempt_in_doubt_is_an_unknown_outcome():
     async with shop_of() as shop:
-        shop.cluster.network.hold_data()
+        shop.cluster.network.hold(lambda message: isinstance(message, Propose))
         with pytest.raises(OutcomeUnknown):
             await shop.writer.put("once", b"s/rate", TYPO)
         async with instance_at(shop.holder, progress=Progress()):

@@ -22,6 +22,7 @@ from kvorum.schemas.instances import (
 )
 from kvorum.schemas.instances import InstanceState as State
 from kvorum.schemas.verdicts import Remark
+from kvorum.telemetry.metrics.meters import VisibleMetrics
 from tests.integration.node.mirrors.shop import TYPO, now_s, shop_of
 from tests.support.node.instances import instance_at, record_of
 from tests.support.virtual_time import in_virtual_time
@@ -86,7 +87,9 @@ async def test_only_the_first_writer_waits_for_a_silent_instance(checks, rollout
         assert (found.rollout, seconds < 0.2) == (rollout, True)
         name = "shop v1" if checks else "plain mirror"
         labels = {"prefix": "s/", "application": name, "state": "silent"}
-        assert shop.cluster[shop.holder_id].sample("kvorum_mirror_problems", **labels) == 1
+        metrics = VisibleMetrics(shop.cluster[shop.holder_id].registry, lambda _keys: True)
+        [problems] = (each for each in metrics.collect() if each.name == "kvorum_mirror_problems")
+        assert [(sample.labels, sample.value) for sample in problems.samples] == [(labels, 1)]
 
 
 @in_virtual_time
