@@ -4,14 +4,17 @@ import re
 import shlex
 from collections.abc import Iterator
 from contextlib import closing
+from dataclasses import dataclass
 from pathlib import Path
 
 import pytest
 
 from kvorum.cli.stdio import Exit
-from tests.support.cli.command_line import CommandLine
+from kvorum.client import Client
+from tests.support.cli.command_line import TIMEOUT_S, CommandLine
 from tests.support.examples import commands, fits
 from tests.support.processes.nodes import NodeProcess
+from tests.support.wait import eventually
 
 GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/lay-out-a-service.md"
 
@@ -44,6 +47,26 @@ def follow(block: str, cli: CommandLine) -> None:
             assert (code, fits(expected, printed)) == (0, True), printed
 
 
+@dataclass
+class Shop:
+    settings: dict[str, int]
+    secrets: dict[str, str]
+
+
+def check_dry_runs(cli: CommandLine) -> None:
+    """While the service runs, only the user that may deploy gets its answer about a typo."""
+    Path("typo.yaml").write_text("rate: many", "utf-8")
+    words = ("import", "typo.yaml", "--prefix", "shop/settings/", "--merge", "--dry-run")
+    token = Path("shop.token").read_text("utf-8").strip()
+    with (
+        Client(cli.environ["KVORUM_ENDPOINT"], token=token, timeout_s=TIMEOUT_S) as client,
+        client.mirror("shop/", type=Shop, application=("shop", "v1")),
+    ):
+        eventually("its instance", lambda: any(each.counts for each in client.mirrors().groups))
+        assert "no running application was asked" in cli(*words, "--token-file", "review.token").err
+        assert "rejects" in cli(*words, "--token-file", "deploy.token", code=Exit.FAILED).err
+
+
 def test_the_guide(root: CommandLine) -> None:
     blocks = re.findall(
         r"^```console\n(.*?)^```$", GUIDE.read_text("utf-8"), re.MULTILINE | re.DOTALL
@@ -64,6 +87,7 @@ def test_the_guide(root: CommandLine) -> None:
         for key in ("shop/secrets/password", *copies):
             denied = anonymous("get", key, "--token-file", f"{user}.token", code=Exit.FAILED)
             assert "may not read" in denied.err
+    check_dry_runs(anonymous)
 
     for block in removal:
         follow(block, root)

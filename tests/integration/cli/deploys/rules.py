@@ -1,7 +1,7 @@
 """What a run of ``workload`` must satisfy, judged only by its history and its commands' output.
 
 1. No acknowledged change is undone by another client's merge or revert.
-2. No typo is stored while the settings are valid, unless its command skips the check.
+2. No typo is stored while the settings are valid, unless it is reported as unchecked.
 3. Each exit code is true.
 """
 
@@ -147,7 +147,8 @@ class Run:
 
     def _has_stored_a_typo(self, command: Command) -> bool:
         """Return whether a checked command has made settings invalid that were valid all along."""
-        return not command.is_forced and any(
+        is_checked = not command.is_forced and "stored unchecked" not in command.ran.err
+        return is_checked and any(
             _value(write.new) == BAD_RATE
             and all(map(self._is_valid_at, range(command.began, write.revision)))
             for write in self.writes_of(command)
