@@ -2,7 +2,6 @@
 
 from collections.abc import Iterable
 from dataclasses import dataclass
-from itertools import count
 from typing import TYPE_CHECKING, NamedTuple
 
 from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX
@@ -50,23 +49,28 @@ class Renderer:
 
         A schema or a template can also raise ``TookTooLong``, and a schema ``CannotCheck``.
         """
-        kept = list(items)
+        if not isinstance(self.form, str):
+            return self._from_template(self.form, list(items))
         warnings: list[Remark] = []
-        for round_number in count():
-            document = self._document(kept)
-            if isinstance(self.form, str):
-                text = _formatted(document, self.form, warnings)
-                break
-            registered = {self._path_of(item): item for item in kept if is_registration(item)}
+        text = _formatted(self._document(list(items)), self.form, warnings)
+        return Rendered(self._encoded(text), warnings)
+
+    def _from_template(self, template: Template, items: list[KeyValue]) -> Rendered:
+        """Render the keys without the registrations that the template would print unsafely."""
+        warnings: list[Remark] = []
+        probes_left = _PROBES_MAX
+        while True:
+            document = self._document(items)
+            registered = {self._path_of(item): item.key for item in items if is_registration(item)}
             paths = [path for path in registered if path in document.paths]
             with cpu_limit(VALIDATION_CPU_S):
-                text, unsafe = self.form.render(document, paths, probes=round_number < _PROBES_MAX)
+                text, unsafe = template.render(document, paths, probes=probes_left > 0)
             if not unsafe:
-                break
-            keys = {registered[path].key for path in unsafe}
+                return Rendered(self._encoded(text), warnings)
+            probes_left -= 1
+            keys = {registered[path] for path in unsafe}
             warnings += [left_out(self.prefix, key, _UNSAFE) for key in sorted(keys)]
-            kept = [item for item in kept if item.key not in keys]
-        return Rendered(self._encoded(text), warnings)
+            items = [item for item in items if item.key not in keys]
 
     def _path_of(self, item: KeyValue) -> KeyPath:
         return tuple(item.key.removeprefix(self.prefix).split("/"))

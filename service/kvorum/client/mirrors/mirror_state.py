@@ -289,7 +289,8 @@ class MirrorState[T]:
     def _error_of(self, result: Invalid | Unchecked) -> TypeMismatch:
         if isinstance(result, Invalid):
             return result.error
-        return TypeMismatch(result.reason, key=self.prefix)
+        detail = f"cannot check the settings below {self.prefix}: {result.reason}"
+        return TypeMismatch(printable(detail), key=self.prefix)
 
     def _is_still_valid(self) -> bool:
         """Return whether the keys of ``value`` are known to pass a validation now."""
