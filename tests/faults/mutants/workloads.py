@@ -14,6 +14,8 @@ from kvorum.mvcc.requests import results
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.users import auth
 from kvorum.node.consensus.membership import MembershipChanges
+from kvorum.node.mirrors.changes import PrefixChanges
+from kvorum.node.mirrors.queues import _Round
 from kvorum.restore import load
 from kvorum.transport.members import KnownMembers
 from tests.faults.mutants.mutant import Edit, Mutant
@@ -167,6 +169,24 @@ VERDICTS = (
             ),
         ),
         "within",
+    ),
+    (
+        Mutant(
+            "check-misses-changed-keys",
+            "an instance is not sent the first change after its last question",
+            ("checks",),
+            (Edit(PrefixChanges, "keys_after", "<= revision:", "<= revision + 1:"),),
+        ),
+        "asked on top of",
+    ),
+    (
+        Mutant(
+            "check-gives-another-writes-answer",
+            "every write of a group gets the answer about the first",
+            ("checks",),
+            (Edit(_Round, "answers_for", "answered.results[position]", "answered.results[0]"),),
+        ),
+        "which no instance has said",
     ),
     (
         Mutant(

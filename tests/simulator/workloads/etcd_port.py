@@ -18,7 +18,7 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
 from kvorum.etcd.txn import RequestLimits
-from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from kvorum.net.http2.calls import CallFailed, Handlers, Metadata, Status
 from tests.simulator.history import WrongAnswer
 from tests.simulator.sim_clients import Line
 from tests.simulator.sim_cluster import SimulatedCluster
@@ -63,6 +63,9 @@ class _ServerCall:
             ended()
         else:
             self._on_end.append(ended)
+
+    def set_trailers(self, _metadata: Metadata) -> None:
+        """Do nothing, because no caller reads the trailers."""
 
     def respond(self, message: bytes) -> None:
         self._end(message)

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from google.protobuf.message import Message
 
 from kvorum.etcd.gateway import GatewayMemory
-from kvorum.net.http2.calls import CallFailed, Handlers, Status
+from kvorum.net.http2.calls import CallFailed, Handlers, Metadata, Status
 from kvorum.net.tls.peer_certificate import PeerCertificate
 
 
@@ -37,6 +37,9 @@ class FakeUnaryCall(FakeCall):
         super().__init__(path, metadata)
         self.memory = GatewayMemory()
         self.result: asyncio.Future[bytes] = asyncio.get_running_loop().create_future()
+
+    def set_trailers(self, _metadata: Metadata) -> None:
+        """Do nothing, because no caller reads the trailers."""
 
     def respond(self, message: bytes) -> None:
         if not self.result.done():  # Otherwise the test has cancelled it.

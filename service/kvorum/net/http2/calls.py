@@ -94,7 +94,7 @@ class UnaryCall(Call, Protocol):
     def memory(self) -> ResponseMemory:
         """The accounting of memory held by responses, shared by all calls of this connection."""
 
-    def set_trailers(self, metadata: Metadata) -> None:
+    def set_trailers(self, metadata: Metadata, /) -> None:
         """Add metadata to the status of a successful call, before :meth:`respond`."""
 
     def respond(self, message: bytes) -> None:

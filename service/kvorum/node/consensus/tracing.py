@@ -3,6 +3,7 @@
 Requests are batched, so their spans cannot follow the call stack. The driver, the proposals, the
 reads and the applier report events here, and bounded tables match them to open spans::
 
+    kvorum.check             a write's wait for applications (kvorum.node.mirrors)
     kvorum.propose           a write, until its outcome
       kvorum.append          on the leader, until the entry is committed and durable
         kvorum.commit        the wait for a quorum

@@ -14,6 +14,7 @@ from kvorum.raft.messages import AppendResponse, Message, ProposeResponse, ReadI
 from kvorum.raft.types import NodeId
 from kvorum.telemetry.audit import Event
 from kvorum.telemetry.spans import SpanContext
+from tests.support.node.instances import instance_at
 from tests.support.node.node_cluster import DEFAULT_TIMING, NodeCluster, cluster_of
 from tests.support.sampling import sampled
 from tests.support.telemetry.recorded_spans import TRACE, Recorded, RecordedSpans
@@ -305,3 +306,15 @@ def attempt(
 ) -> None:
     with suppress(Rejected, OutcomeUnknown):  # Rejected at once, with nothing to await.
         keep(put(cluster, spans, node, name))
+
+
+@in_virtual_time
+async def test_a_check_has_a_span_with_its_result() -> None:
+    spans = ClusterSpans()
+    async with cluster_of(3, spans.make) as cluster:
+        leader, follower, _ = await cluster.settled()
+        async with instance_at(cluster[leader].service):
+            await put(cluster, spans, follower, "s/a")
+        [request], [check] = spans.named("request"), spans.named("kvorum.check")
+        assert check.attributes == {"kvorum.check.state": "accepted"}
+        assert check.parent == request.context

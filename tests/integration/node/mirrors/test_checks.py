@@ -226,6 +226,17 @@ async def test_an_instance_is_sent_only_the_keys_that_it_lacks_even_by_a_lagging
 
 
 @in_virtual_time
+async def test_a_lagging_node_catches_up_before_it_asks_its_own_instance():
+    async with shop_of() as shop, instance_at(shop.writer):
+        shop.cluster.network.hold_data(shop.writer_id)
+        await shop.put("s/high", b"10", "skip", shop.leader)
+        write = shop.start_put("s/low", b"10")
+        await asyncio.sleep(0.2)
+        shop.cluster.network.release()
+        assert (await report_of(write)).state is ACCEPTED
+
+
+@in_virtual_time
 async def test_a_wait_for_a_leader_lets_no_typo_pass():
     async with shop_of() as shop, instance_at(shop.holder):
         shop.cluster.crash(shop.leader_id)
