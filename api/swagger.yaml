@@ -13564,8 +13564,8 @@ components:
           description: Whether the settings are rejected, and `changesets` omits none.
         isConnected:
           $ref: '#/components/schemas/VerdictIsConnected'
-          description: 'With `X-Kvorum-Connections`: whether a mirror that gives this verdict has a watch
-            open. Null if a member has not responded. False without that header.'
+          description: Whether a mirror that gives this verdict is connected. Null if a member has not
+            responded.
         user:
           $ref: '#/components/schemas/VerdictUser'
           description: The user of a `kvorum mirror`, as the mirror reports it.
@@ -13590,8 +13590,7 @@ components:
       type: boolean
       default: false
     VerdictIsConnected:
-      description: 'With `X-Kvorum-Connections`: whether a mirror that gives this verdict has a watch
-        open. Null if a member has not responded. False without that header.'
+      description: Whether a mirror that gives this verdict is connected. Null if a member has not responded.
       anyOf:
       - type: boolean
       - type: 'null'

@@ -124,7 +124,12 @@ class KvService(ReadWriteService):
     @property
     def mirrors(self) -> MirrorService:
         return MirrorService(
-            self._context, self._mirrors, self._permissions, self.catch_up, self.check_age
+            self._context,
+            self._mirrors,
+            self._permissions,
+            self.catch_up,
+            self.check_age,
+            connected=self._status.connected_mirrors,
         )
 
     @property

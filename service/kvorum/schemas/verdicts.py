@@ -111,8 +111,8 @@ class Verdict(Struct, frozen=True, rename="camel"):
     is_connected: Annotated[
         bool | None,
         Meta(
-            description=f"With `{CONNECTIONS_HEADER}`: whether a mirror that gives this verdict "
-            "has a watch open. Null if a member has not responded. False without that header."
+            description="Whether a mirror that gives this verdict is connected. Null if a member "
+            "has not responded."
         ),
     ] = False
     user: Annotated[

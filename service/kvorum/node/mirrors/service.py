@@ -21,6 +21,7 @@ class MirrorService:
     """``catch_up`` waits until this node has every acknowledged write.
 
     ``check_age`` raises if the node's permissions may be too old for a request that does not wait.
+    ``connected`` returns a test of whether a record's mirror is connected to any member.
     """
 
     def __init__(
@@ -30,12 +31,15 @@ class MirrorService:
         permissions: Permissions,
         catch_up: Callable[[], Awaitable[None]],
         check_age: Callable[[], object],
+        *,
+        connected: Callable[[], Awaitable[Callable[[str], bool | None]]],
     ) -> None:
         self._context = context
         self._mirrors = mirrors
         self._permissions = permissions
         self._catch_up = catch_up
         self._check_age = check_age
+        self._connected = connected
 
     async def find(self, query: MirrorsQuery) -> Mirrors:
         """Return the running mirrors of some keys. This needs no leader if the revision is here."""
@@ -52,12 +56,12 @@ class MirrorService:
 
     async def verdicts(self, keys: KeyRange, *, stale: bool = False) -> list[Verdict]:
         """Return the applications' verdicts on a range, as far as the caller may read it."""
+        is_connected = await self._connected()
         if stale:
             self._check_age()
         else:
             await self._catch_up()
         machine, may_read = self._context.machine, self._permissions.may_read
-        is_connected = self._mirrors.directory.is_connected
         verdicts = await find_verdicts(machine, keys, may_read, is_connected)
         self._context.restrictions.check()
         return verdicts

@@ -98,6 +98,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     * ``repair``: the age in seconds and the reason of its last repair.
     * ``has_dropped_log``: at its start, it dropped a log that ended before its snapshot.
     * ``expiring``: the credentials that are in use and about to expire.
+    * ``mirrors``: what :mod:`~kvorum.node.status.old_members` describes.
     """
 
     state: str
@@ -131,6 +132,7 @@ class MemberReport(Struct, frozen=True, kw_only=True, rename="camel"):
     repair: tuple[float, str] | None = None
     expiring: tuple[ExpiringCredential, ...] = ()
     has_dropped_log: bool = False
+    mirrors: frozenset[int] = frozenset()
 
 
 class OwnReport:
@@ -147,6 +149,7 @@ class OwnReport:
         host: Callable[[], HostSample],
         limits: Callable[[], tuple[LimitIssue, ...]],
         expiring: Callable[[], tuple[ExpiringCredential, ...]],
+        mirrors: Callable[[], frozenset[int]],
     ) -> None:
         self._context = context
         self._roles = roles
@@ -156,6 +159,7 @@ class OwnReport:
         self.integrity = integrity
         self._limits = limits
         self._expiring = expiring
+        self._mirrors = mirrors
         self._started_s = self._context.clock.monotonic_s()
 
     def make(self) -> MemberReport:
@@ -190,6 +194,7 @@ class OwnReport:
             lost_writes=integrity.quarantine.lost_writes(),
             repair=(last.age_s, last.reason) if (last := integrity.last_repair()) else None,
             expiring=self._expiring(),
+            mirrors=self._mirrors(),
             **asdict(self._host()),
         )
 

@@ -1,6 +1,7 @@
 """Builds the components that report on this node and its cluster."""
 
 from collections.abc import Callable
+from functools import partial
 
 from kvorum.node.bootstrap.wiring import Bootstrap
 from kvorum.node.consensus.context import NodeContext
@@ -11,6 +12,7 @@ from kvorum.node.ports import HostSample
 from kvorum.node.status.joining import Joining
 from kvorum.node.status.load.accounts import Accounts
 from kvorum.node.status.load.exchange import LoadExchange
+from kvorum.node.status.old_members import ask_members, own_digests
 from kvorum.node.status.overview import OwnReport, Reports
 from kvorum.node.status.readiness import Readiness
 from kvorum.node.status.role_history import RoleHistory
@@ -43,12 +45,14 @@ class Status:
             host=host,
             limits=kv.limits.issues,
             expiring=expiring,
+            mirrors=partial(own_digests, kv.mirrors),
         )
         self.allows_stale_backup = integrity.quarantine.allows_stale_backup
         self.accounts = Accounts(context, kv.hub.watches)
         self.reports = Reports(
             context, own_report, LoadExchange(context, self.accounts), driver.links, self._joining
         )
+        self.connected_mirrors = partial(ask_members, kv.mirrors, self.reports)
 
     def on_role_changed(self, event: Event) -> None:
         if event.is_transfer:
