@@ -16,10 +16,8 @@ from kvorum.client.typed_settings.fields import KeysByPrefix
 from kvorum.file_mirror.definition import Definition
 from kvorum.file_mirror.validation import Judge
 from kvorum.schemas.checks import QUICK_S
+from kvorum.schemas.verdicts import FILE_APPLICATION, FILE_RELEASE
 
-RELEASE = "mirror"
-ANONYMOUS = "kvorum"
-"""The application's name if the client has no user."""
 
 
 class Validate(Protocol):
@@ -66,8 +64,8 @@ def mirror_for(
     user, record = "", None
     if definition.type_name:
         user = client.users.me().user
-        application = re.sub(r"[^\w.-]", "_", user) or ANONYMOUS
-        record = MirrorRecord(definition.prefix, (application, RELEASE), definition.type_name)
+        application = re.sub(r"[^\w.-]", "_", user) or FILE_APPLICATION
+        record = MirrorRecord(definition.prefix, (application, FILE_RELEASE), definition.type_name)
     validator = FileValidator(definition.judge, validate, {})
     file = str(definition.target.path)
     return ToolMirror(

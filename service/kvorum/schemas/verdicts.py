@@ -23,6 +23,8 @@ COPY = "copy/"
 VERDICT = "verdict/"
 FILE_RELEASE = "mirror"
 """The release in the record of every ``kvorum mirror``, whose application is its user."""
+FILE_APPLICATION = "kvorum"
+"""Its application if it has no user."""
 VERDICT_KEY_HEADER = "X-Kvorum-Verdict-Key"
 CONNECTIONS_HEADER = "X-Kvorum-Connections"
 
@@ -127,6 +129,14 @@ class RecordName(NamedTuple):
     application: str
     release: str
     type: str
+
+
+def release_name(application: str, release: str) -> str:
+    """Name a release of an application for people."""
+    if release != FILE_RELEASE:
+        return printable(f"{application} {release}")
+    has_user = application != FILE_APPLICATION
+    return printable(f"kvorum mirror of {application}") if has_user else "kvorum mirror"
 
 
 def is_record(key: str) -> bool:

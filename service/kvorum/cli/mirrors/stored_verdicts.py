@@ -23,7 +23,7 @@ from kvorum.schemas.instances import (
     RejectedKey,
     Rollout,
 )
-from kvorum.schemas.verdicts import CONNECTIONS_HEADER, FILE_RELEASE, Verdict
+from kvorum.schemas.verdicts import CONNECTIONS_HEADER, Verdict, release_name
 from kvorum.util.text import printable
 
 _POLL_S = 0.1
@@ -115,9 +115,7 @@ def _state_of(verdict: Verdict, revision: int) -> InstanceState:
 
 def _group_of(verdict: Verdict, revision: int, *, may_run: bool) -> MirrorGroup:
     state = _state_of(verdict, revision)
-    name = f"{verdict.application} {verdict.release}"
-    if verdict.release == FILE_RELEASE:
-        name = f"kvorum mirror of {verdict.application}"
+    name = release_name(verdict.application, verdict.release)
     problems = [
         RejectedKey(each.key, each.text, _cause_of(each.key, verdict)) for each in verdict.problems
     ]

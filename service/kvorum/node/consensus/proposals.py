@@ -252,8 +252,9 @@ class PendingWrites:
         return write
 
     def may_be_applied(self, request_id: str) -> bool:
-        """Return whether an attempt with this id is pending here, or has ended without a result."""
-        return request_id in self.by_id or request_id in self._in_doubt
+        """Return whether an attempt with this id is pending here, in doubt, or applied."""
+        is_open = request_id in self.by_id or request_id in self._in_doubt
+        return is_open or self._machine.outcome(request_id) is not None
 
     def _check_capacity(self, size_bytes: int) -> None:
         options = self._options

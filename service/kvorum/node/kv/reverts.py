@@ -92,7 +92,11 @@ class Reverts:
         if not start.key:
             await self._planner.check_all(changeset)
             await self._planner.check_quotas(changeset, start)
-        check = None if start.key else await self._kv.try_out(await self._writes(changeset, start))
+        check = (
+            None
+            if start.key
+            else await self._kv.checks.try_out(await self._writes(changeset, start))
+        )
         revision = self._machine.complete_revision
         start = RevertPosition(start.key, start.seen_revision or revision)
         page = self._planner.plan(changeset, start, revision)
@@ -122,7 +126,7 @@ class Reverts:
         if not start.key:
             await self._planner.check_quotas(changeset, start)
             writes = await self._writes(changeset, start)
-            check = await self._kv.check_whole("revert", writes, request_id)
+            check = await self._kv.checks.check_whole("revert", writes, request_id)
         if needs_pin:
             checked_revision = changeset.last_revision
             changeset = await self._pins.pin(changeset)
@@ -139,7 +143,7 @@ class Reverts:
     async def _writes(self, changeset: NetChanges, start: RevertPosition) -> list[WriteOp]:
         """Return what all pages would write now, as far as mirrors follow it."""
         writes: list[WriteOp] = []
-        position = start if self._kv.has_mirrors else None
+        position = None if self._kv.checks.followed.is_empty else start
         while position is not None:
             page = self._planner.plan(changeset, position, self._machine.complete_revision)
             followed = (item for item in page.items if self._kv.is_followed(item.key))

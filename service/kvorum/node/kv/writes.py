@@ -18,12 +18,11 @@ retries with it, and an abandoned attempt has no client to do so.
 
 A write with a ``label`` starts or continues a changeset.
 
-A write below a checked prefix first waits for its check (:mod:`kvorum.node.mirrors`), which can
-take longer than outcomes are kept. It is then submitted again, so that every test here is repeated.
+A write below a checked prefix first waits for its check (:mod:`kvorum.node.kv.checked_writes`).
 """
 
 import re
-from asyncio import Future, get_running_loop, sleep
+from asyncio import Future, get_running_loop
 from collections.abc import Sequence
 from functools import partial
 from itertools import pairwise
@@ -35,13 +34,10 @@ from kvorum.errors import (
     AttemptTooOld,
     Forbidden,
     InvalidRequest,
-    KvorumError,
-    OutcomeUnknown,
     TooLarge,
 )
 from kvorum.mvcc.commands import (
     REPEATABLE,
-    Access,
     Begin,
     Change,
     ChangesetWrite,
@@ -75,20 +71,20 @@ from kvorum.mvcc.commands import (
 )
 from kvorum.mvcc.requests.fingerprints import fingerprint_of, outline_of
 from kvorum.mvcc.types import Label, Outcome, Record, Repeated
-from kvorum.node.access import Permissions, TxnReadPermissions, needs_of, weight_of
+from kvorum.node.access import Permissions, TxnReadPermissions, weight_of
 from kvorum.node.bootstrap.format_level import FormatWait
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.consensus.driver import Driver
 from kvorum.node.consensus.proposals import deliver
 from kvorum.node.kv.audit import Auditor
+from kvorum.node.kv.checked_writes import CheckedWrites
 from kvorum.node.kv.reads import ReadService, Shared
 from kvorum.node.kv.txn_results import Get, Transaction, TxnOp, TxnReads, TxnResult, revision_before
-from kvorum.node.mirrors.checks import CHECK_MODE, ReportingWaiter, Submission
-from kvorum.node.mirrors.results import SettingsRejected
+from kvorum.node.mirrors.checks import CHECK_MODE, Submission
 from kvorum.node.options import COMMAND_BYTES_MAX, TXN_OPS_MAX, NodeOptions
 from kvorum.node.types import ATTEMPT
 from kvorum.node.waiters import Waiter
-from kvorum.schemas.checks import CheckReport, CheckState
+from kvorum.schemas.checks import CheckReport
 from kvorum.util.compiling import mypyc_attr
 
 type WriteRequest = (
@@ -294,7 +290,6 @@ _UNIT_WEIGHT: Final = frozenset(
     (Put, Delete, Increment, IncrementWithTtl, LeaseGrant, LeaseKeepAlive)
 )
 """Commands whose cost does not depend on the contents of the store."""
-_AUTHORIZED_AT_ONCE: Final = 2000
 
 
 def _permissions_for(txn: Transaction, permissions: Permissions) -> Permissions:
@@ -336,6 +331,13 @@ class ReadWriteService(ReadService):
     @property
     def formats(self) -> FormatWait:
         return FormatWait(self._context, self.catch_up)  # Stored, it would be a reference cycle.
+
+    @property
+    def checks(self) -> CheckedWrites:
+        may_be_applied = self._proposals.writes.may_be_applied
+        return CheckedWrites(
+            self._shared.checks, self._permissions, self._auditor, self.catch_up, may_be_applied
+        )
 
     def submit(  # noqa: C901 - Every write takes this path, so it makes few calls.
         self,
@@ -401,7 +403,7 @@ class ReadWriteService(ReadService):
         if check is not None or self._followed.may_be_written_by(command) or CHECK_MODE.get():
             again = partial(self._submit_checked, request, may_repeat, label, is_derived)
             write = Submission(command, len(encoded), permissions, first is not None, again)
-            reporting = self._pass_check(write, waiter, check)
+            reporting = self.checks.admit(write, waiter, check)
             if reporting is None:
                 return
             waiter = reporting
@@ -412,24 +414,6 @@ class ReadWriteService(ReadService):
             return
         weight = 1 if type(command) in _UNIT_WEIGHT else weight_of(command, machine)
         self._proposals.submit(request_id, encoded, waiter, weight, permissions, fingerprint)
-
-    def _pass_check(
-        self, write: Submission, waiter: Waiter[Outcome], check: CheckReport | None
-    ) -> Waiter[Outcome] | None:
-        """Return the waiter with which to propose a write, or None if it is held for its check."""
-        checks = self._shared.checks
-        if check is None:
-            plan = checks.plan(write.command, "skip" if write.is_repeated else CHECK_MODE.get())
-            if plan.asked:
-                request_id = write.command.request_id.removeprefix(self._prefix)
-                checks.hold(
-                    plan, write, waiter, self.catch_up, partial(self._rejection, request_id)
-                )
-                return None
-            check = checks.without_asking(plan, write.permissions)
-        if check.state is CheckState.REFUSED and not write.is_repeated:
-            raise SettingsRejected(check)
-        return ReportingWaiter(waiter, check)
 
     def _submit_checked(  # noqa: PLR0917 - `submit` binds the first four
         self,
@@ -444,19 +428,6 @@ class ReadWriteService(ReadService):
             request, waiter, may_repeat=may_repeat, label=label, is_derived=is_derived, check=check
         )
 
-    def _rejection(self, request_id: str, error: KvorumError) -> KvorumError:
-        """Return the error for a write that its check has stopped.
-
-        ``error`` says that it was not applied, which may be false of another attempt.
-        """
-        own_id = self._prefix + request_id
-        if self._proposals.writes.may_be_applied(own_id) or self._machine.outcome(own_id):
-            return OutcomeUnknown(
-                f"the outcome is unknown: an earlier attempt was sent to the cluster, and {error}",
-                request_id=request_id,
-            )
-        return error
-
     def waits_for_check(self, request: WriteRequest) -> bool:
         """Return whether a write would now wait for an application."""
         command = self._checks.txn(request) if isinstance(request, Transaction) else request
@@ -467,41 +438,6 @@ class ReadWriteService(ReadService):
     def is_followed(self, key: bytes) -> bool:
         """Return whether a mirror follows a key, as far as this node knows."""
         return self._followed.covers(key)
-
-    @property
-    def has_mirrors(self) -> bool:
-        return not self._followed.is_empty
-
-    async def try_out(self, ops: Sequence[WriteOp]) -> CheckReport:
-        """Ask the applications about writes without making them. A refusal is no exception.
-
-        The answers reveal something of the keys, and the values reach an application's host. So the
-        caller must be allowed to read and write the keys.
-        """
-        command = Txn("", (), tuple(ops))
-        if ops:
-            await self.catch_up()
-        for count, (_, keys) in enumerate(needs_of(command), 1):
-            self._permissions.check_keys(Access.WRITE, keys)
-            self._permissions.check_keys(Access.READ, keys)
-            if count % _AUTHORIZED_AT_ONCE == 0:
-                await sleep(0)
-        return await self._shared.checks.try_out(command, self._permissions, self.catch_up)
-
-    async def check_whole(
-        self, operation: str, ops: Sequence[WriteOp], request_id: str = ""
-    ) -> CheckReport:
-        """Do as :meth:`try_out`, but audit a refusal as ``operation``, and raise it.
-
-        ``request_id`` is that of the write that would follow, if it may have had another attempt.
-        """
-        report = await self.try_out(ops)
-        if report.state is not CheckState.REFUSED:
-            return report
-        error = SettingsRejected(report)
-        if self._auditor is not None:
-            self._auditor.record_refusal(operation, Txn("", (), tuple(ops)), error)
-        raise self._rejection(request_id, error) if request_id else error
 
     def _check_attempt(self, request_id: str) -> None:
         """Raise ``AttemptTooOld`` if another attempt's outcome may have been evicted."""

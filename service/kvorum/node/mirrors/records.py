@@ -5,8 +5,7 @@ from functools import lru_cache
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
-from kvorum.schemas.verdicts import FILE_RELEASE, RecordName, parse_verdict_key
-from kvorum.util.text import printable
+from kvorum.schemas.verdicts import RecordName, parse_verdict_key, release_name
 
 HIDDEN_NAME: Final = "an application"
 """What a caller who may not read the whole prefix gets instead of a name."""
@@ -25,9 +24,7 @@ def parts_of_record(record: str) -> RecordName:
 
 def name_of(record: str) -> str:
     name = parts_of_record(record)
-    if name.release == FILE_RELEASE:
-        return printable(f"kvorum mirror of {name.application}")
-    return printable(f"{name.application} {name.release}")
+    return release_name(name.application, name.release)
 
 
 @lru_cache(maxsize=4096)

@@ -154,7 +154,7 @@ class MirrorController(Controller):
                 operations[first : first + _OPERATIONS_AT_ONCE], request.options, first
             )
             await asyncio.sleep(0)
-        return await kv.check_whole("check", ops)
+        return await kv.checks.check_whole("check", ops)
 
     @get(MIRRORS_ROUTE, operation_id="listMirrors", responses=errors(TOO_LARGE, *READ_ERRORS))
     async def list_mirrors(

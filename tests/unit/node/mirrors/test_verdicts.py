@@ -8,7 +8,7 @@ import pytest
 
 from kvorum.mvcc.commands import Delete, Put
 from kvorum.mvcc.types import KeyRange, prefix_range
-from kvorum.node.kv import recent_changesets, verdicts
+from kvorum.node.mirrors import recent_changesets, verdicts
 from kvorum.schemas.verdicts import Remark, StoredVerdict, Verdict
 from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
