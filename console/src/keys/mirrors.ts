@@ -118,7 +118,7 @@ export function useMirrors(query: Options["query"] | null, isFinal: (mirrors: Mi
         if (stopped.signal.aborted) return;
         latest.value = { ...reading, id };
         if (reading.mirrors && isFinal(reading.mirrors)) return;
-        if (reading.mirrors?.groups.some(isTroubled)) delayMs = TROUBLED_POLL_MS;
+        if (query.brief && reading.mirrors?.groups.some(isTroubled)) delayMs = TROUBLED_POLL_MS;
         if (query.wait && reading.mirrors?.isWaiting) delayMs = 0;
       }
       timer = window.setTimeout(poll, delayMs);

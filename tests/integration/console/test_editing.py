@@ -208,7 +208,8 @@ def test_a_change_that_was_cancelled_is_not_sent_again(page: ConsolePage) -> Non
     page.write("dialog textarea", "1")
     page.click("Create")
     page.sees("The outcome is unknown")
-    page.click("Cancel")
+    page.click("Close")
+    page.sees("Your change of made/never may or may not be stored")
     sent = page.browser.execute_script("polls = 0; return changes")
     page.wait("three seconds", lambda: page.browser.execute_script("return polls > 3"))
     assert page.browser.execute_script("return changes") == sent

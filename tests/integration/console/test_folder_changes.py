@@ -35,7 +35,7 @@ window.restoreFetch = () => (window.fetch = original);
 window.fetch = async (url, options) => {
   const response = await original(url, options);
   if (options.method !== "POST" || !(options.body ?? "").includes(text)) return response;
-  if (spared-- > 0) return response;
+  if (url.pathname === "/checks" || spared-- > 0) return response;
   throw new TypeError("the response was lost");
 };
 """
