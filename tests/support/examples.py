@@ -2,8 +2,16 @@
 
 import re
 import subprocess
+from pathlib import Path
 
 COMMAND_S = 60.0
+
+
+def sections(page: str) -> dict[str, list[str]]:
+    """Return the code blocks of each second-level heading of a page in the repository."""
+    text = (Path(__file__).resolve().parents[2] / page).read_text("utf-8")
+    block = re.compile(r"^```\w+\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+    return {part.partition("\n")[0]: block.findall(part) for part in text.split("\n## ")[1:]}
 
 
 def commands(block: str) -> list[tuple[str, str]]:

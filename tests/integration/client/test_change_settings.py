@@ -1,4 +1,4 @@
-"""The guide "Change settings safely" works after "Connect an application", with two releases."""
+"""The Python sections of the guide "Configure a service" hold, with two releases."""
 
 import re
 import shlex
@@ -12,23 +12,19 @@ import pytest
 
 from kvorum.client import Client, PermissionDenied, TypeMismatch
 from tests.support.cli.command_line import CommandLine
-from tests.support.examples import commands, fits
+from tests.support.examples import commands, fits, sections
 from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
-GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/change-settings.md"
-FIRST_GUIDE = GUIDE.with_name("connect-an-application.md")
+BLOCKS = sections("docs/how-to/change-settings.md")
 PREFIX = "shop/settings/"
 
 
 class Reader:
-    """Runs the guide's blocks in order, in the current directory."""
+    """The users of a secured node, whose tokens are in the current directory."""
 
     def __init__(self, node: NodeProcess) -> None:
         self.node = node
-        self.blocks = re.findall(
-            r"^```\w+\n(.*?)^```$", GUIDE.read_text("utf-8"), re.MULTILINE | re.DOTALL
-        )
         self.root = CommandLine(node.url)
         self.root.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": "users/root"}
 
@@ -40,19 +36,6 @@ class Reader:
 
     def client(self, user: str) -> Client:
         return Client(self.node.url, token=Path(f"{user}.token").read_text("utf-8").strip())
-
-    def follow(self, cli: CommandLine) -> str:
-        """Run the next block, and return its last output."""
-        for command, expected in commands(self.blocks.pop(0)):
-            program, *words = shlex.split(command)
-            if program == "cat":
-                Path(words[0]).write_text(expected, "utf-8")
-                continue
-            assert program == "kvorum"
-            printed, code = cli.shown(*words)
-            assert fits(expected, printed + (f"[{code}]" if code else "")), printed
-            assert not code or expected.endswith(f"[{code}]\n"), printed
-        return printed
 
 
 @pytest.fixture
@@ -77,14 +60,11 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
 
 
 def set_up(reader: Reader) -> None:
-    """Apply the files of both guides in order. The second only adds permissions."""
-    guide = FIRST_GUIDE.read_text("utf-8")
-    first = guide.partition("cat > shop.yaml <<EOF\n")[2].partition("EOF")[0]
-    Path("shop.yaml").write_text(first, "utf-8")
+    """Create the guide's users, and the required key."""
+    applications = dict(commands(BLOCKS["2. Create the users"][-1]))["cat shop.yaml"]
+    Path("shop.yaml").write_text(applications, "utf-8")
     reader.root("auth", "apply", "shop.yaml")
-    reader.follow(reader.root)
-    lines = Path("shop.yaml").read_text("utf-8").splitlines()
-    assert not set(first.splitlines()) - set(lines)
+    reader.root("put", f"{PREFIX}rate", "100")
 
 
 def test_the_guide(
@@ -94,38 +74,38 @@ def test_the_guide(
     ops = reader.log_in("ops")
     for name, value in reader.log_in("shop").environ.items():
         monkeypatch.setenv(name, value)
-    Path("shop/config.py").write_text(reader.blocks.pop(0), "utf-8")
+    config, program = BLOCKS["Python"]
+    Path("shop/config.py").write_text(config, "utf-8")
     shop: dict[str, Any] = {}
-    exec(reader.blocks.pop(0), shop)
+    exec(program, shop)
     with shop["client"] as client:
-        with client.lock("shop/cart"):  # The permissions of the first guide remain.
-            client.put("shop/greeting", "hello")
         old = shop["Settings"]
         await_instances(client, "shop v42")
-        reader.follow(ops)
-        assert client.value(f"{PREFIX}rate_limit") == 50
-        valid = str(client.get(f"{PREFIX}rate_limit").mod_revision)
-        ops("put", f"{PREFIX}rate_limit", "5O", "--keep-rejected")
+        assert "shop v42: in force" in ops("put", f"{PREFIX}rate", "50").err
+        assert "rate is not a valid integer" in ops("put", f"{PREFIX}rate", "5O", code=1).err
+        assert client.value(f"{PREFIX}rate") == 50
+        valid = str(client.get(f"{PREFIX}rate").mod_revision)
+        ops("put", f"{PREFIX}rate", "5O", "--keep-rejected")
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as worker:
             assert (worker.current, worker.is_stale) == (old(50), True)
         assert "rejects its settings" in ops("status", "--once").out
         check_other_users(reader, old, caplog)
 
-        with reader.client("ops") as reading:
-            assert [item.prefix for item in reading.retention.list()] == [PREFIX]
-        assert fits(f"…ops …~ {PREFIX}rate_limit…", ops("history", "--prefix", PREFIX).out)
+        assert fits(f"…ops …~ {PREFIX}rate…", ops("history", "--prefix", PREFIX).out)
         assert "shop v42: in force" in ops("rollback", "--prefix", PREFIX, "--to", valid).err
         assert "rejects" not in ops("status", "--once").out
 
-        reader.follow(ops)
+        Path("settings.json").write_text('{"rate": "many", "chekout": true}', "utf-8")
+        words = ("import", "settings.json", "--prefix", PREFIX, "--replace", "--dry-run")
+        assert "did you mean checkout?" in ops(*words, "--type", "shop.config:Settings", code=1).err
         assert [item.value for item in client.range(prefix=PREFIX)] == [50]
 
-        fields = [("currency", str), ("rate_limit", int | None, 100)]
+        fields = [("currency", str), ("rate", int | None, 100)]
         new = make_dataclass("Settings", fields, bases=(old,), kw_only=True)
         v43 = client.mirror(PREFIX, type=new, application=("shop", "v43"))
         with pytest.raises(TypeMismatch, match="currency is missing"):
             v43.start(wait_s=60)
-        reader.follow(ops)
+        assert "currency matches no field" in ops("put", f"{PREFIX}currency", "EUR").err
         v43.start(wait_s=60)
         await_instances(client, "shop v42", "shop v43")
         undo = delete_the_new_field(ops)
@@ -135,16 +115,15 @@ def test_the_guide(
         shop["settings"].catch_up()
         shop["settings"].stop()
         await_instances(client, "shop v43")
-        ops("put", f"{PREFIX}rate_limit", "null")  # Only v43 accepts this.
-        ops("put", f"{PREFIX}maintenance", "true")
+        ops("put", f"{PREFIX}rate", "null")  # Only v43 accepts this.
+        ops("put", f"{PREFIX}checkout", "false")
         v43.stop()
         with client.mirror(PREFIX, type=old, application=("shop", "v42")) as rolled_back:
-            assert rolled_back.current == old(50, maintenance=False)
-            assert f"changed since: {PREFIX}maintenance, {PREFIX}rate_limit" in caplog.messages[-1]
+            assert rolled_back.current == old(50, checkout=True)
+            assert f"changed since: {PREFIX}checkout, {PREFIX}rate" in caplog.messages[-1]
             await_instances(client, "shop v42")
             revert_as_listed(ops)
-            assert rolled_back.current == old(50, maintenance=True)
-    assert not reader.blocks
+            assert rolled_back.current == old(50, checkout=False)
 
 
 def await_instances(client: Client, *releases: str) -> None:
@@ -174,14 +153,14 @@ def revert_as_listed(ops: CommandLine) -> None:
 
 
 def check_other_users(reader: Reader, kind: type, caplog: pytest.LogCaptureFixture) -> None:
-    """While rate_limit is invalid, users see only what concerns their keys, and no record."""
+    """While rate is invalid, users see only what concerns their keys, and no record."""
     reader.root("role", "add", "pager")
-    reader.root("role", "grant", "pager", "both", f"{PREFIX}maintenance")
+    reader.root("role", "grant", "pager", "both", f"{PREFIX}checkout")
     reader.root("user", "add", "pager", "--role", "pager", "--no-password")
     pager = reader.log_in("pager")
-    warning = pager("put", f"{PREFIX}maintenance", "true", code=7).err
-    assert ("an application rejects" in warning, "rate_limit" in warning) == (True, False)
-    assert "rate_limit" not in pager("status", "--once").out
+    warning = pager("put", f"{PREFIX}checkout", "false", code=7).err
+    assert ("an application rejects" in warning, "rate" in warning) == (True, False)
+    assert "rate" not in pager("status", "--once").out
     with reader.client("ops") as ops:
         with pytest.raises(PermissionDenied):
             list(ops.range(prefix=f"_mirrors/{PREFIX}@shop/"))

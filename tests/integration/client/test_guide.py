@@ -100,14 +100,14 @@ def test_the_examples_of_the_guide_run(
 
 @pytest.mark.long
 def test_an_application_connects_as_documented(tmp_path: Path) -> None:
-    """Run all blocks in one shell. A node on a free port replaces the first one, `kvorum dev`."""
+    """Run all blocks in one shell. A node on a free port replaces `kvorum dev`."""
     secured = tmp_path / "secured"
     node = NodeProcess(tmp_path)
     page = (DOCS / "how-to/connect-an-application.md").read_text(encoding="utf-8")
     page = page.partition("\n## On Kubernetes")[0]
     page = page.replace("localhost:8081", node.environ["REST_ADDRESS"])
     script, program = f"set -e; cd {shlex.quote(str(tmp_path))}\n", ""
-    for kind, block in re.findall(r"^```(\w+)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)[1:]:
+    for kind, block in re.findall(r"^```(\w+)\n(.*?)^```$", page, re.MULTILINE | re.DOTALL):
         if kind == "python":
             program += block
             script += f"python - <<'END'\n{program}END\n"

@@ -1,7 +1,7 @@
 """The README and the tutorial work from top to bottom, and print what they show.
 
-Nothing runs except the cluster and the programs that the page starts. The cluster is the smallest
-that the README allows, three of five nodes, on free ports.
+Nothing runs except the cluster and the programs that the page starts. The nodes use free ports. The
+tutorial runs on the smallest cluster that the README allows, three of five nodes.
 """
 
 import json
@@ -91,14 +91,17 @@ class Reader:
 
     def _start_job(self, command: str) -> str:
         """Start the application, and return what it has printed when the cluster knows of it."""
-        output, is_quiet = Path("job.out"), command.startswith("kvorum mirror ")
+        output = Path("job.out")
         with output.open("wb") as file:
-            job = self.job = subprocess.Popen(shlex.split(command), env=self._environ, stdout=file)
+            job = self.job = subprocess.Popen(
+                shlex.split(command), env=self._environ, stdout=file, stderr=file
+            )
 
         def has_started() -> bool:
             assert job.poll() is None, f"{command} has exited"
-            verdicts = self._cluster[1].request("GET", "/verdicts").json()["verdicts"]
-            return bool(verdicts) and (is_quiet or output.read_text().endswith("\n"))
+            groups = self._cluster[1].request("GET", "/mirrors").json()["groups"]
+            is_in_force = any(group["counts"].get("inForce") for group in groups)
+            return is_in_force and output.read_text().endswith("\n")
 
         eventually(f"{command} has started", has_started, within_s=COMMAND_S)
         return output.read_text()
@@ -108,6 +111,15 @@ class Reader:
         self.job.terminate()
         self.job.wait(COMMAND_S)
         self.job = None
+
+    def start_all_nodes(self) -> None:
+        self._cluster[4].start()
+        self._cluster[5].start()
+
+        def are_listed() -> bool:
+            return not self._cluster[1].request("GET", "/mirrors").json()["silentMembers"]
+
+        eventually("all members list their instances", are_listed)
 
     def _crash_leader(self) -> None:
         """Start a fourth node first, since three of five have no node to spare."""
@@ -135,12 +147,10 @@ def reader(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
 
 
 def test_a_reader_can_follow_the_readme(reader: Reader) -> None:
-    """The opening's example runs last, because it needs the quick start's cluster and key."""
-    opening, _, rest = (ROOT / "README.md").read_text(encoding="utf-8").partition("## Quick start")
+    reader.start_all_nodes()  # as `make cluster` does
     Path("examples").symlink_to(ROOT / "examples")
-    reader.follow(rest)
-    reader.follow(opening)
-    assert json.loads(Path("shop.json").read_bytes()) == {"rate": 50}
+    reader.follow((ROOT / "README.md").read_text(encoding="utf-8"))
+    assert json.loads(Path("shop.json").read_bytes()) == {"rate": 60}
 
 
 def test_a_reader_can_follow_the_tutorial(reader: Reader) -> None:

@@ -1,4 +1,4 @@
-"""The commands of the guide "Configure any program" work, with real nginx and Node.js."""
+"""The commands of the guide "Configure a service" work, with real nginx and Node.js."""
 
 import json
 import os
@@ -15,7 +15,7 @@ import httpx
 import pytest
 
 from tests.support.cli.command_line import CommandLine
-from tests.support.examples import commands, fits
+from tests.support.examples import commands, fits, sections
 from tests.support.net.nginx import nginx_program, temporary_paths
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
@@ -23,16 +23,11 @@ from tests.support.wait import eventually
 
 pytestmark = pytest.mark.deploy
 
-GUIDE = Path(__file__).resolve().parents[3] / "docs/how-to/configure-any-program.md"
+BLOCKS = sections("docs/how-to/change-settings.md")
 SERVER = """
 const { NAME, PORT } = process.env;
 require("node:http").createServer((_, response) => response.end(NAME)).listen(Number(PORT));
 """
-
-
-def blocks(heading: str) -> list[str]:
-    section = GUIDE.read_text("utf-8").partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
-    return re.findall(r"^```\w+\n(.*?)^```$", section, re.MULTILINE | re.DOTALL)
 
 
 def read(file: str) -> object:
@@ -43,11 +38,12 @@ class Reader:
     """A terminal in the current directory, whose programs end with the test."""
 
     def __init__(self, node: NodeProcess, stack: ExitStack) -> None:
-        self._node = node
         self._stack = stack
         self.kvorum = CommandLine(node.url)
         path = [Path.cwd() / "bin", Path(sys.executable).parent, os.environ["PATH"]]
         self.environ = {"PATH": ":".join(map(str, path)), **self.kvorum.environ}
+        self._mirror_command = ""
+        self._mirror: subprocess.Popen[bytes] | None = None
 
     def start(self, command: str, **variables: str) -> subprocess.Popen[bytes]:
         process = subprocess.Popen(["sh", "-c", f"exec {command}"], env=self.environ | variables)
@@ -56,25 +52,39 @@ class Reader:
         return process
 
     def follow(self, block: str) -> None:
-        """Run a console block. `cat` creates a file that does not exist."""
+        """Run a console block. `cat` writes a file, except for the mirror's, which it compares."""
         for command, expected in commands(block):
-            program, *words = shlex.split(command)
-            if program == "cat" and not Path(words[0]).exists():
-                Path(words[0]).write_text(expected, "utf-8")
+            line, _, target = command.partition(" > ")
+            program, *words = shlex.split(line)
+            if command == "cat shop.json":
+                assert Path("shop.json").read_text("utf-8") == expected
             elif program == "cat":
-                assert Path(words[0]).read_text("utf-8") == expected
+                Path(words[0]).write_text(expected, "utf-8")
+            elif program == "umask":
+                continue  # It would outlast the test.
+            elif program == "unset":
+                for name in words:
+                    del self.kvorum.environ[name]
+            elif target:
+                Path(target).write_bytes(self.kvorum(*words).raw)
             elif command.endswith(" &"):
-                self.start(command.removesuffix(" &"))
-                eventually("the mirror has started", partial(self._mirrors, *words[1:3]))
+                self._mirror_command = command.replace(" &", " 2> mirror.log")
+                self.restart_mirror()
+                assert fits(expected, Path("mirror.log").read_text("utf-8"))
             else:
                 printed, code = self.kvorum.shown(*words)
                 assert fits(expected, printed + (f"[{code}]" if code else "")), printed
                 assert not code or expected.endswith(f"[{code}]\n"), printed
 
-    def _mirrors(self, prefix: str, file: str) -> bool:
-        """Return whether a file exists, and its mirror checks writes."""
-        listed = self._node.request("GET", f"/mirrors?prefix={prefix}").text
-        return bool(read(file)) and '"checking"' in listed and '"inForce"' in listed
+    def restart_mirror(self) -> None:
+        """Start the guide's mirror in place of a running one, and wait until it is in force."""
+        if self._mirror:
+            self._mirror.terminate()
+            self._mirror.wait()
+        self._mirror = self.start(self._mirror_command)
+        listed = partial(self.kvorum, "mirrors", "--token-file", "ops.token")
+        row = f"…  {self._mirror.pid}  …  in force…"
+        eventually("the mirror is in force", lambda: fits(row, listed().out))
 
 
 @pytest.fixture(scope="module")
@@ -91,24 +101,72 @@ def reader(node: NodeProcess, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -
         yield Reader(node, stack)
 
 
-def test_a_json_file_and_a_second_prefix(reader: Reader) -> None:
-    [first], [canary] = map(
-        blocks, ("A JSON file with a schema", "Try a change on one instance first")
-    )
-    reader.follow(first)
+@pytest.fixture
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Reader]:
+    """Yield a reader who acts as root on a secured node."""
+    monkeypatch.chdir(tmp_path)
+    Path("users").mkdir()
+    Path("users/root").write_text("correct horse battery", "utf-8")
+    with closing(NodeProcess(tmp_path)) as node, ExitStack() as stack:
+        node.start(AUTH_SETUP_DIR=str(tmp_path / "users"))
+        reader = Reader(node, stack)
+        reader.kvorum.environ |= {"KVORUM_USER": "root", "KVORUM_PASSWORD_FILE": "users/root"}
+        yield reader
 
-    *to_canary, to_all = canary.split("$ ")
-    reader.follow("$ ".join(to_canary))
-    reader.kvorum("mirror", "canary/", "canary.json", "--schema", "schema.json", "--once")
-    assert (read("canary.json"), read("shop.json")) == ({"rate": 500}, {"rate": 50})
-    reader.follow(f"$ {to_all}")
-    eventually("the others have the change", lambda: read("shop.json") == {"rate": 500})
+
+def test_the_numbered_steps_and_a_required_key(root: Reader) -> None:
+    steps = [blocks[-1] for heading, blocks in BLOCKS.items() if heading[0].isdigit()]
+    for step in steps:
+        root.follow(step)
+    assert read("shop.json") == {"rate": 80, "checkout": False}
+    check_the_other_imports(root.kvorum)
+    add_a_required_key(root)
+
+
+def deploy(cli: CommandLine, *options: str, code: int = 0, **settings: object) -> str:
+    Path("settings.json").write_text(json.dumps({"rate": 80, "checkout": True} | settings))
+    prefix = () if "--prefix" in options else ("--prefix", "shop/settings/")
+    return cli("import", "settings.json", *prefix, "--flatten", *options, code=code).err
+
+
+def check_the_other_imports(cli: CommandLine) -> None:
+    ci = ("--token-file", "ci.token")
+    assert "rejects this change" in deploy(cli, *ci, "--merge", "--dry-run", rate="many", code=1)
+    offline = ("--merge", "--dry-run", "--schema", "schema.json")
+    for reachable in (cli, CommandLine(f"http://localhost:{free_port()}")):
+        deploy(reachable, *offline)
+        assert "would be invalid" in deploy(reachable, *offline, rat=5, code=1)
+    deploy(cli, *ci, "--replace", "--dry-run", "--exit-code", code=4)
+    deploy(cli, *ci, "--replace", "--dry-run", "--exit-code", checkout=False)
+
+
+def add_a_required_key(reader: Reader) -> None:
+    add = partial(deploy, reader.kvorum, "--merge", "--token-file", "ci.token", currency="EUR")
+    assert "currency does not match" in add(code=1)
+    schema = json.loads(Path("schema.json").read_bytes())
+    schema["properties"]["currency"] = {"type": "string"}
+    Path("schema.json").write_text(json.dumps(schema))
+    reader.restart_mirror()
+    assert "in force on 1 of 1" in add()
+    schema["required"].append("currency")
+    Path("schema.json").write_text(json.dumps(schema))
+    reader.restart_mirror()
+    refused = reader.kvorum("del", "shop/settings/currency", "--token-file", "ops.token", code=1)
+    assert "rejects this change" in refused.err
+
+
+def test_a_change_reaches_only_the_canary(reader: Reader) -> None:
+    deploy(reader.kvorum, "--merge")
+    deploy(reader.kvorum, "--merge", "--prefix", "canary/", rate=500)
+    for prefix, rate in {"canary/": 500, "shop/settings/": 80}.items():
+        reader.kvorum("mirror", prefix, "shop.json", "--once")
+        assert read("shop.json") == {"rate": rate, "checkout": True}
 
 
 def test_the_units_write_the_file_and_reload_what_changed_during_a_restart(reader: Reader) -> None:
-    units = re.sub(r"/etc/shop/|/var/lib/shop/|\\\n", "", "".join(blocks("systemd")))
+    units = re.sub(r"/etc/shop/|/var/lib/shop/|\\\n", "", "".join(BLOCKS["systemd"]))
     once, mirror = re.findall(
-        r"^ExecStart\w*=(.*)", units.replace(" shop/", " unit/"), re.MULTILINE
+        r"^ExecStart\w*=(.*)", units.replace(" shop/settings/", " unit/"), re.MULTILINE
     )
     Path("schema.json").write_text("{}")
     install("sudo", 'echo "$*" > reloaded')
@@ -122,7 +180,7 @@ def test_the_units_write_the_file_and_reload_what_changed_during_a_restart(reade
 
 
 def test_systemd_accepts_the_units(tmp_path: Path) -> None:
-    drop_in, mirror = blocks("systemd")
+    drop_in, mirror = BLOCKS["systemd"]
     units = {"shop.service": f"{drop_in}ExecStart=true\n", "shop-settings.service": mirror}
     program = Path(sys.executable).with_name("kvorum")
     for name, text in units.items():
@@ -150,7 +208,7 @@ def install_nginx(reader: Reader) -> None:
 
 
 def test_a_backend_leaves_nginx_without_a_failed_request(reader: Reader) -> None:
-    register, template, mirror = blocks("nginx with registered upstreams")
+    register, template, mirror = BLOCKS["nginx with registered upstreams"]
     address = f"127.0.0.1:{free_port()}"
     # nginx would otherwise hide a failed request by repeating it on the other backend.
     local = f"http {{ access_log off; proxy_next_upstream off; {temporary_paths()}"
