@@ -1,7 +1,7 @@
 """``make pods``: run a release's whole life cycle with the chart's real timings, and report.
 
 Probes, back-off, DNS and endpoints have the same delays as in a cluster, so this takes a few
-minutes. The tests run the same steps with shorter delays.
+minutes. The tests beside it use shorter delays.
 """
 
 import asyncio

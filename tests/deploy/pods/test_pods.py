@@ -1,4 +1,4 @@
-"""Run the chart's pods as processes through Kubernetes operations. `make pods` is the long form."""
+"""Run the chart's pods as processes in special cases. `make pods` runs a release's life cycle."""
 
 from pathlib import Path
 
@@ -15,23 +15,13 @@ from tests.support.wait import eventually_async
 
 pytestmark = pytest.mark.timeout(600)  # Each wait has a limit of its own.
 
-SCENARIOS: dict[str, tuple[steps.Step, ...]] = {
-    "scaling": (steps.scale_up, steps.scale_down),
-    "reading": (steps.read_replicas,),
-    "power cut": (steps.kill_all,),
-    "moving": (steps.drain, steps.kill_leader),
-}
-"""The common operations on a release. `make pods` also runs the rarer steps."""
-
 
 @pytest.mark.long
-@pytest.mark.parametrize("scenario", SCENARIOS)
-async def test_no_acknowledged_write_is_lost_in_each_scenario(
-    scenario: str, image: Image, rows: list[Row]
+async def test_no_acknowledged_write_is_lost_beside_read_replicas(
+    image: Image, rows: list[Row]
 ) -> None:
     async with installed(image, rows) as installation:
-        for step in SCENARIOS[scenario]:
-            await step(installation)
+        await steps.read_replicas(installation)
 
 
 @pytest.mark.long  # In CI, test_secured.py and test_rollout_process.py cover its parts.
