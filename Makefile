@@ -88,7 +88,7 @@ COMPILED_TESTS := tests/unit/raft tests/unit/mvcc tests/unit/net/http2 tests/uni
 test-compiled: compiled-package programs ## run the tests on a compiled kvorum (minutes; ARGS="tests/integration/e2e" selects tests)
 	@$(COMPILED_ENV) $(BIN)/pytest $(or $(ARGS),$(COMPILED_TESTS))
 
-ci: ## run everything that CI runs, on Debian as root (22 minutes on two cores; PART=check, unit, system, deploy or compiled)
+ci: ## run everything that CI runs, on Debian as root (PART=check, unit, system, deploy or compiled)
 	@.ci/run $(PART)
 
 coverage: setup programs ## run all tests and report line coverage

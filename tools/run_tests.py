@@ -5,9 +5,13 @@ Every test belongs to exactly one tier: the one named by its marker (``long``, `
 ``pytest --tier``.
 
 The selected tests are split into jobs by folder and run by four workers. Tests on the real clock
-mostly wait but have deadlines to meet, so they run at normal priority. Jobs that only compute run
-beside them at a lower priority, which keeps all cores busy. The unit tier alone has no such
-deadlines, so all its jobs run at normal priority, where other programs cannot starve them.
+mostly wait but have deadlines to meet, so they run first, three jobs at a time and at normal
+priority. Jobs that only compute use their idle time at a lower priority, and keep all cores busy
+at the end. The unit tier alone has no such deadlines, so all its jobs run at normal priority, where
+other programs cannot starve them.
+
+pytest-xdist has no such priorities, and each of its workers would import every test file and keep
+its own copy of every shared node running.
 
 The summary lists when each job started, its wall and CPU time, and its slowest tests. It ends with
 the failed tests, and with the stacks of any job whose interpreter has crashed.
@@ -46,15 +50,19 @@ FOLDER_TIERS = {
 """The innermost folder decides."""
 
 # Each tuple is one job. Short ones come last, so that no core is idle at the end. A test belongs to
-# the job with its innermost folder.
+# the job with its innermost folder. A folder whose tests share nodes has a job of its own, because
+# even idle nodes use CPU time until their job ends.
 WAITING_JOBS = (
     # Both mount file systems and would see each other's.
     ("tests/faults/chaos", "tests/deploy/pods"),
-    ("tests/integration/cli",),
-    ("tests/integration/e2e", "tests/compat/released"),  # Both need the ports of 1.env to 5.env.
-    ("tests/integration",),
-    ("tests/integration/app",),
     ("tests/integration/console",),
+    ("tests/integration/app",),
+    ("tests/integration/cli",),
+    ("tests/integration/cli/rollouts",),
+    ("tests/integration/e2e", "tests/compat/released"),  # Both need the ports of 1.env to 5.env.
+    ("tests/integration/client",),
+    ("tests/integration",),
+    ("tests/integration/cli/backups",),
     ("tests/compat/etcd", "tests/faults/soak"),
     ("tests/deploy/live",),
     ("tests/unit/client",),
@@ -62,6 +70,7 @@ WAITING_JOBS = (
 )
 COMPUTE_JOBS = (
     ("tests/deploy",),
+    ("tests/deploy/chart",),
     ("tests/unit/cli", "tests/unit/app"),
     ("tests/unit",),
     ("tests/unit/rest", "tests/unit/storage"),
@@ -234,7 +243,7 @@ def run_jobs(jobs: Sequence[Job], options: Sequence[str]) -> int:
     workers = (
         Worker("1", options, waiting, compute, virtual),
         Worker("2", options, waiting, compute, virtual),
-        Worker("3", options, compute, waiting, virtual),
+        Worker("3", options, waiting, compute, virtual),
         Worker("4", options, virtual, compute),
     )
     try:
