@@ -73,6 +73,8 @@ COMPUTE_JOBS = (
     ("tests/deploy/chart",),
     ("tests/unit/cli", "tests/unit/app"),
     ("tests/unit",),
+    ("tests/unit/mvcc", "tests/unit/net"),
+    ("tests/unit/node", "tests/unit/raft"),
     ("tests/unit/rest", "tests/unit/storage"),
     ("tests",),
 )
