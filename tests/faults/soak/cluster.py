@@ -22,6 +22,7 @@ PASSWORD = "correct horse battery"
 RESIDENT, DESCRIPTORS, SERIES = "resident KiB", "descriptors", "metric series"
 FOLDER_BYTES = "bytes in the folders' histories"
 HISTORY_BYTES_MAX = 1 << 20
+OUTCOMES_COUNT_MAX = 1000
 USER_SERIES_MAX = 4 * USERS_MAX
 
 SETTINGS = {
@@ -34,7 +35,7 @@ SETTINGS = {
     "MIN_ELECTION_TIMEOUT_MS": "500",
     "MAX_ELECTION_TIMEOUT_MS": "1500",
     # The smallest limits, so that the warm-up can fill everything that is meant to grow.
-    "OUTCOMES_COUNT_MAX": "1000",
+    "OUTCOMES_COUNT_MAX": str(OUTCOMES_COUNT_MAX),
     "HISTORY_REVISIONS_MAX": "2000",
     "HISTORY_BYTES_MAX": str(HISTORY_BYTES_MAX),
     "SNAPSHOT_ENTRIES": "50",

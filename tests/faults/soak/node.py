@@ -4,6 +4,7 @@ On SIGUSR2, it writes a census of its cyclic garbage instead, and stops collecti
 The argument is the file for the census. If a test has planted a mutant, it is planted here too.
 """
 
+import asyncio
 import gc
 import json
 import os
@@ -20,10 +21,8 @@ from typing import Any
 from kvorum.cli.main import main
 from kvorum.mvcc.history.structs import PrefixHistoryView
 from kvorum.mvcc.keys.store_blocks import RowKind
-from kvorum.mvcc.leases.live_leases import Leases
 from kvorum.node.integrity import scrub
-from kvorum.node.status.load.accounts import SOURCES_MAX, TopK
-from kvorum.node.status.load.exchange import LoadExchange
+from tests.faults.soak.tables import count_outcomes, empty_caches, find_tables, replicated_objects
 
 MUTANT_VARIABLE = "PLANTED_MUTANT"
 BLOCKS = "allocated blocks"
@@ -32,23 +31,16 @@ SNAPSHOT_ROWS = "snapshot rows"
 """Counted apart from other tuples, because a paused scrub or snapshot holds a block of them."""
 HISTORY_VIEWS = f"objects of {PrefixHistoryView.__module__}.{PrefixHistoryView.__qualname__}"
 """A scrub or a snapshot has one for each history. They keep its dropped rows in memory."""
-_FROZEN_LEASES: list[Leases] = []
-_FROZEN_LOADS: list[LoadExchange] = []
-
-
-def _lease_tables() -> list[Leases]:
-    return [each for each in gc.get_objects() if type(each) is Leases]
+OUTCOMES = "outcomes"
+"""Their number follows the request rate, so it is compared with its limit instead of its past."""
 
 
 @cache
-def _bounded_caches() -> list[Any]:
-    """Find the functions with a bounded ``lru_cache``, such as Litestar's router."""
+def _frozen_tables() -> list[Any]:
+    """Freeze all objects, so that a census need not scan them. Return the tables among them."""
     gc.unfreeze()
-    kind = type(_bounded_caches)
-    found = [each for each in gc.get_objects() if type(each) is kind and each.cache_info().maxsize]
-    _FROZEN_LEASES.extend(_lease_tables())
-    _FROZEN_LOADS.extend(each for each in gc.get_objects() if type(each) is LoadExchange)
     gc.collect()
+    found = find_tables(gc.get_objects())
     gc.freeze()
     return found
 
@@ -59,23 +51,26 @@ def _is_snapshot_row(value: object) -> bool:
 
 def write_census(file: Path) -> None:
     """Count the live objects by type. Those that the first census has frozen are omitted."""
-    for each in _bounded_caches():  # They would look like leaks until they are full.
-        each.cache_clear()
-    for leases in _FROZEN_LEASES + _lease_tables():  # So would these, which take an hour to fill.
-        leases._ended.clear()
-        leases._ended_before.clear()
-    for load in _FROZEN_LOADS:  # These cover a few seconds, so a faster round fills more of them.
-        load.accounts._previous, load.accounts._current = TopK(SOURCES_MAX), TopK(SOURCES_MAX)
-        load._own, load._received = None, {}
+    tables = _frozen_tables() + find_tables(gc.get_objects())
+    empty_caches(tables)
     gc.collect()
     blocks = sys.getallocatedblocks()
-    types = Counter(map(type, gc.get_objects()))
-    rows = sum(map(_is_snapshot_row, gc.get_objects()))
+    replicated = replicated_objects(tables)
+    objects = [each for each in gc.get_objects() if id(each) not in replicated]
+    types = Counter(map(type, objects))
+    rows = sum(map(_is_snapshot_row, objects))
     types[tuple] -= rows
-    counts = Counter({BLOCKS: blocks, SNAPSHOT_ROWS: rows})
+    counts = Counter(
+        {BLOCKS: blocks - len(replicated), SNAPSHOT_ROWS: rows, OUTCOMES: count_outcomes(tables)}
+    )
     for kind, count in types.items():
         counts[f"objects of {kind.__module__}.{kind.__qualname__}"] += count
     _write(file, counts)
+
+
+def _schedule_census(file: Path) -> None:
+    """Leave the census to the event loop, because a signal can interrupt the update of a cache."""
+    asyncio.get_running_loop().call_soon_threadsafe(write_census, file)
 
 
 def write_garbage(file: Path) -> None:
@@ -139,7 +134,7 @@ def _mutant() -> AbstractContextManager[None]:
 
 if __name__ == "__main__":
     census = Path(sys.argv[1])
-    signal.signal(signal.SIGUSR1, lambda _number, _frame: write_census(census))
+    signal.signal(signal.SIGUSR1, lambda _number, _frame: _schedule_census(census))
     signal.signal(signal.SIGUSR2, lambda _number, _frame: write_garbage(census))
     scrub.SHARE = 2  # A measurement waits for the scrub, whose pauses could last for many rounds.
     sys.argv[1:] = ["serve"]

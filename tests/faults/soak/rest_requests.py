@@ -24,7 +24,6 @@ OPERATIONS = [
 PUT = {"put": {"key": "r/a", "value": 1}}
 COMPARE = {"key": "r/a", "target": "version", "op": ">", "value": 0}
 LARGE = bytes(100_000)
-RECENT_READS_MAX = 4096
 RAW = {"content-type": "application/octet-stream"}
 
 
@@ -89,12 +88,13 @@ async def repeat_rest(endpoint: Endpoint, unique: str, sent: set[tuple[str, str]
             check_status("DELETE /retention", removal, 200)
 
 
-async def fill_recent_reads(endpoint: Endpoint) -> None:
-    """Fill a node's table of read results, which ordinary rounds would take an hour to fill."""
+async def revoke_leases(endpoint: Endpoint) -> None:
+    """Revoke the leases of abandoned requests, of which faster rounds would leave more alive."""
     async with Http(endpoint) as http:
-        await http.call("PUT", "/key/r/a", {"value": 1})
-        for _ in range(RECENT_READS_MAX):
-            await http.call("GET", "/key/r/a?consistency=stale")
+        for lease in (await http.call("GET", "/leases"))["leases"]:
+            response = await http.send("DELETE", f"/leases/{lease['id']}")
+            if response.status != 404:  # It may have expired.
+                check_status("DELETE /leases", response, 200)
 
 
 async def _keys(rest: Rest, unique: str) -> None:
@@ -139,8 +139,6 @@ async def _ranges(rest: Rest, unique: str) -> None:
     await rest(f"GET /history/keys?prefix=r/&revision={page['revision']}&limit=3")
     mistake = await rest(f"PUT /key/reverted/{unique}", {"value": 1})
     await rest(f"GET /changesets/{mistake['revision']}/revert?values=true")
-    await rest(f"GET /changesets/{mistake['revision']}/take-back")
-    await rest(f"POST /changesets/{mistake['revision']}/take-back")
     await rest(f"POST /changesets/{mistake['revision']}/revert")
     await rest("GET /usage?prefix=r/")
     await rest("GET /verdicts?prefix=r/")

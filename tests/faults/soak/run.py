@@ -2,8 +2,8 @@
 
 A round sends every kind of request once to each port of one node. Successive rounds alternate
 between the nodes, and between plaintext and TLS. Both nodes are measured after each round, and the
-first third of the run is the warm-up. The folders' histories are filled first, and each round then
-pushes some of their changes out.
+first third of the rounds is the warm-up. The folders' histories are filled first, and each round
+then pushes some of their changes out.
 """
 
 import asyncio
@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from kvorum.etcd.api import METHODS
+from tests.faults.soak.checked_writes import repeat_checks
 from tests.faults.soak.clients import STEP_S_MAX, TransientRejection, abandon_dials
 from tests.faults.soak.cluster import DESCRIPTORS, FOLDER_BYTES, RESIDENT, SERIES, SoakCluster
 from tests.faults.soak.etcd_requests import (
@@ -27,14 +28,14 @@ from tests.faults.soak.etcd_requests import (
 from tests.faults.soak.growth import SAMPLES_MIN, growth, has_full_folders, leaks
 from tests.faults.soak.node import BLOCKS
 from tests.faults.soak.outages import abandon_writes, stop_during_requests
-from tests.faults.soak.rest_requests import OPERATIONS, fill_recent_reads, repeat_rest
+from tests.faults.soak.rest_requests import OPERATIONS, repeat_rest, revoke_leases
 from tests.support.processes.tracebacks import tracebacks
 from tests.support.telemetry.otlp_receiver import otlp_receiver
 
 WARM_UP_ROUNDS_MIN = 4
 ROUNDS_PER_OUTAGE = 11
-SETTLED_S = 60
-"""A shorter warm-up leaves request outcomes growing, because they are kept for at least 20 s."""
+SETTLED_ROUNDS = 30
+"""A shorter warm-up leaves the histories with changes that are unlike those of the rounds."""
 REPORT_S = 120
 REPORTED = (BLOCKS, RESIDENT, DESCRIPTORS, SERIES, FOLDER_BYTES)
 INTERRUPTED_SHARE_MAX = 0.1
@@ -74,22 +75,18 @@ class Soak:
         cluster, started_s, used_s = self._cluster, time.monotonic(), self._cluster.cpu_s()
         await asyncio.gather(*map(cluster.measure, cluster.nodes))  # This freezes what exists.
         await fill_tables(cluster.endpoint(cluster[1], "ETCD_ADDRESS"))
-        for node in cluster.nodes:
-            await fill_recent_reads(cluster.endpoint(node, "REST_ADDRESS"))
-        warm_up = reports = 0
+        reports = 0
         while (elapsed_s := time.monotonic() - started_s) < seconds or (
-            len(self.samples) < warm_up + SAMPLES_MIN
+            len(self.samples) < WARM_UP_ROUNDS_MIN + SAMPLES_MIN
         ):
             await self._round(len(self.samples))
-            if elapsed_s < seconds / 3 or len(self.samples) <= WARM_UP_ROUNDS_MIN:
-                warm_up = len(self.samples)
             if elapsed_s >= reports * REPORT_S:
                 reports += 1
                 self._report(elapsed_s)
             due_s = started_s + (cluster.cpu_s() - used_s) / cpu_share
             await asyncio.sleep(max(0, due_s - time.monotonic()))
         self._report(time.monotonic() - started_s)
-        return self._problems(warm_up, is_settled=seconds / 3 >= SETTLED_S)
+        return self._problems()
 
     async def _round(self, count: int) -> None:
         cluster, number, tls = self._cluster, 1 + count % 2, count % 4 >= 2
@@ -97,6 +94,7 @@ class Soak:
             cluster.endpoint(cluster[number], variable, tls=tls)
             for variable in ("REST_ADDRESS", "ETCD_ADDRESS", "SELF_ADDRESS")
         )
+        holder = cluster.endpoint(cluster[3 - number], "REST_ADDRESS", tls=tls)
         if count % ROUNDS_PER_OUTAGE == 0:
             await self._step(abandon_writes(cluster, number, f"o{count}", tls=tls))
 
@@ -106,9 +104,11 @@ class Soak:
             await self._step(repeat_gateway(etcd, f"j{count}", self._methods))
             await self._step(repeat_native_grpc(etcd))
             await self._step(repeat_native_grpc(peer))
+            await self._step(repeat_checks(rest, holder, f"c{count}", self._operations))
 
         rest_port = self._step(repeat_rest(rest, f"r{count}", self._operations))
         await asyncio.gather(rest_port, other_ports())
+        await self._step(revoke_leases(rest))
         self.samples.append(await asyncio.gather(*map(cluster.measure, cluster.nodes)))
 
     async def _step(self, requests: Awaitable[None]) -> None:
@@ -126,7 +126,11 @@ class Soak:
             shown = ", ".join(f"{counts[name]} {name}" for name in REPORTED)
             self._say(f"{elapsed_s:.0f} s, {len(self.samples)} rounds, node {number}: {shown}")
 
-    def _problems(self, warm_up: int, *, is_settled: bool) -> list[str]:
+    def _problems(self) -> list[str]:
+        warm_up = max(WARM_UP_ROUNDS_MIN, len(self.samples) // 3)
+        is_settled = warm_up >= SETTLED_ROUNDS
+        if not is_settled:
+            self._say(f"more growth is tolerated, because {3 * SETTLED_ROUNDS} rounds have not run")
         problems = []
         for number, samples in enumerate(zip(*self.samples[warm_up:], strict=True), 1):
             self._say(f"largest rises on node {number}: {dict(growth(samples).most_common(5))}")

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 import uvloop
 
+from tests.faults.soak.checked_writes import repeat_checks
 from tests.faults.soak.clients import Endpoint, Http, grpc_connection, http_request
 from tests.faults.soak.cluster import SoakCluster
 from tests.faults.soak.etcd_requests import (
@@ -73,6 +74,10 @@ def requests(cluster: SoakCluster) -> Iterator[tuple[str, Awaitable[None]]]:
     )
     etcd_with_tls = cluster.endpoint(cluster[2], "ETCD_ADDRESS", tls=True)
     yield "REST", repeat_rest(rest, "rest", set())
+    yield (
+        "checks",
+        repeat_checks(rest, cluster.endpoint(cluster[2], "REST_ADDRESS"), "checks", set()),
+    )
     yield "gRPC", repeat_grpc(etcd, "grpc", set())
     yield "Go's gRPC", repeat_grpc(etcd_with_tls, "go", set(), GO_METADATA)
     yield "gateway", repeat_gateway(etcd, "gateway", set())

@@ -9,8 +9,8 @@ from prometheus_client import Histogram, generate_latest
 
 from kvorum.etcd.metrics import EtcdAliasRegistry
 from tests.faults.soak.cluster import DESCRIPTORS, USER_SERIES_MAX, count_series
-from tests.faults.soak.growth import leaks
-from tests.faults.soak.node import SNAPSHOT_ROWS
+from tests.faults.soak.growth import OUTCOMES_MAX, leaks
+from tests.faults.soak.node import OUTCOMES, SNAPSHOT_ROWS
 from tests.faults.soak.run import abandon_requests
 from tests.support.processes.tracebacks import tracebacks
 
@@ -35,6 +35,11 @@ def test_a_sawtooth_or_a_spike_is_not_a_leak() -> None:
 def test_snapshot_rows_are_a_leak_only_beyond_the_blocks_in_use() -> None:
     assert not leaks(samples(SNAPSHOT_ROWS, (0, 0, 0, 0, 512, 512)))
     assert leaks(samples(SNAPSHOT_ROWS, range(0, 6 * 512, 512)))
+
+
+def test_outcomes_are_a_leak_only_beyond_their_limit() -> None:
+    assert not leaks(samples(OUTCOMES, range(1000, 10_000, 1000)))
+    assert leaks(samples(OUTCOMES, [OUTCOMES_MAX + 1] * 6))
 
 
 def test_a_sawtooth_that_rises_is_a_leak() -> None:
