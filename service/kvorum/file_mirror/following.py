@@ -19,7 +19,6 @@ from kvorum.schemas.checks import QUICK_S
 from kvorum.schemas.verdicts import FILE_APPLICATION, FILE_RELEASE
 
 
-
 class Validate(Protocol):
     """Puts keys to the judge, in a thread that can use it."""
 

@@ -1,5 +1,6 @@
 """What a node reports of the stored verdicts, and what that costs."""
 
+import asyncio
 from unittest.mock import Mock
 from uuid import uuid4
 
@@ -10,6 +11,7 @@ from kvorum.mvcc.commands import Delete, Put
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.mirrors import recent_changesets, verdicts
 from kvorum.schemas.verdicts import Remark, StoredVerdict, Verdict
+from tests.support.node.fakes import OTHER
 from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 
@@ -36,10 +38,10 @@ async def bench() -> ServiceBench:
 
 
 async def listed(bench: ServiceBench) -> list[Verdict]:
-    return await bench.service.verdicts(prefix_range(b"app/"), stale=True)
+    return await bench.service.mirrors.verdicts(prefix_range(b"app/"), stale=True)
 
 
-async def test_a_prefix_isscanned_once(
+async def test_a_prefix_is_scanned_once(
     bench: ServiceBench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for number in range(30):
@@ -120,14 +122,17 @@ async def test_an_earlier_verdict_is_not_current(bench: ServiceBench) -> None:
 
 async def test_a_mirror_is_connected_until_its_last_watch_ends(bench: ServiceBench) -> None:
     async def is_connected() -> bool | None:
-        [verdict] = await bench.service.verdicts(keys, stale=True, connections=True)
+        await asyncio.sleep(0)  # The node publishes its watches.
+        [verdict] = await bench.service.mirrors.verdicts(keys, stale=True)
         return verdict.is_connected
 
     keys = prefix_range(b"app/")
     accept_earlier(bench)
-    bench.service.connect_mirror(b"_mirrors/app/@web/verdict/mirror/@other/")
-    ends = [bench.service.connect_mirror(b"_mirrors/app/@web/verdict/mirror/@t/") for _ in range(2)]
+    bench.service.mirrors.add_watch("_mirrors/app/@web/verdict/mirror/@other/")
+    ends = [bench.service.mirrors.add_watch("_mirrors/app/@web/verdict/mirror/@t/") for _ in range(2)]
     for end in ends:
         assert await is_connected()
         end()
-    assert await is_connected() is None, "the other members have not reported their mirrors"
+    assert await is_connected() is False
+    bench.context.peers.levels[OTHER] = 0
+    assert await is_connected() is None, "a member that is down may have such a watch"
