@@ -9,7 +9,7 @@ import pytest
 from kvorum.client import CheckState, InvalidRequest, OutcomeUnknown, SettingsRejected, txn
 from kvorum.client.errors import WriteUnconfirmed
 from kvorum.client.tool_client import ToolClient, is_unknown_route
-from kvorum.client.wire import write_checks
+from kvorum.client.wire import calls, write_checks
 from kvorum.schemas import checks
 from tests.support.client.scripted import ENDPOINTS, Log, make_client, ok, problem_response, settled
 from tests.unit.client.byte_node import ByteNode
@@ -141,6 +141,16 @@ def test_a_question_is_retried_like_a_read() -> None:
 
 def test_a_tool_waits_as_long_as_the_node_does() -> None:
     assert write_checks.STARTED_CHECK_S == checks.STARTED_CHECK_S
+
+
+@pytest.mark.parametrize(("status", "is_ready"), [(200, True), (404, True), (503, False)])
+def test_a_slow_write_asks_its_own_node_whether_it_is_ready(status: int, is_ready: bool) -> None:
+    log, waits_s = in_turn(httpx.Response(status)), []
+    with tool(log, "wait") as client:
+        client.checks.on_wait = waits_s.append
+        write = client.executor.in_check_mode(calls.put("k", 1))
+        assert write.is_worth_waiting("http://b:2") == bool(waits_s) == is_ready
+    assert [str(request.url) for request in log.requests] == ["http://b:2/readyz"]
 
 
 BODY = b'{"revision":3,"requestId":"r"}'

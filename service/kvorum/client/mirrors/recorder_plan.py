@@ -78,7 +78,7 @@ class RecorderState(Struct, frozen=True):
     attempted: ValidationReport | None = None
     """The report that needs no further attempt before that check."""
     recorded: ValidationReport | None = None
-    """The last report that is known to be in the record, with its valid keys."""
+    """The last report that is in the record with its valid keys, or is left to other workers."""
     written: Stored | None = None
     """What this worker's last write left, if that succeeded."""
     is_failing: bool = False
@@ -247,7 +247,7 @@ def _start_due_work(state: RecorderState, inputs: Inputs) -> Decision:
         return _update(state, written, inputs)
     share = min(_POLLERS / inputs.workers, 1.0)
     if inputs.chance > share:
-        return _idle(state)
+        return _idle(replace(state, recorded=inputs.report))
     return state, _defer(inputs.report, _SLOT_S, inputs._replace(chance=inputs.chance / share))
 
 
