@@ -20,8 +20,9 @@ from tests.unit.rest.range_requests import PLAIN, SPECIAL
 
 # --- Document -------------------------------------------------------------------------
 
-UNDOCUMENTED = {  # pages for browsers
-    *("/console", "/console/{asset}", "/swagger", "/swagger/{asset}"),
+UNDOCUMENTED = {
+    *("/console", "/console/{asset}", "/swagger", "/swagger/{asset}"),  # pages for browsers
+    *("/mirrors/stream", "/mirrors/answers", "/mirrors/reports"),  # only the client calls these
 }
 
 

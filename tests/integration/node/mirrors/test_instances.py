@@ -3,11 +3,12 @@
 import asyncio
 from contextlib import AsyncExitStack
 
+import msgspec
 import pytest
 
 from kvorum.errors import FutureRevision, InvalidRequest, Overloaded
 from kvorum.mvcc.commands import PutOp
-from kvorum.mvcc.types import Label
+from kvorum.mvcc.types import EVERYTHING, Label
 from kvorum.node.mirrors import instances
 from kvorum.raft.messages import StatusNote
 from kvorum.schemas.checks import CheckState
@@ -21,7 +22,7 @@ from kvorum.schemas.instances import (
     Stuck,
 )
 from kvorum.schemas.instances import InstanceState as State
-from kvorum.schemas.verdicts import Remark
+from kvorum.schemas.verdicts import Remark, StoredVerdict
 from kvorum.telemetry.metrics.meters import VisibleMetrics
 from tests.integration.node.mirrors.shop import TYPO, now_s, shop_of
 from tests.support.node.instances import instance_at, record_of
@@ -239,6 +240,25 @@ async def test_a_release_with_only_a_watch_cannot_be_asked():
         end_watch()
         await asyncio.sleep(0.1)
         assert (await shop.mirrors()).groups == []
+
+
+@in_virtual_time
+async def test_a_verdict_is_connected_until_its_last_watch_ends():
+    async with shop_of() as shop:
+
+        async def is_connected():
+            await asyncio.sleep(0.1)
+            [verdict] = await shop.writer.mirrors.verdicts(EVERYTHING)
+            return verdict.is_connected
+
+        await shop.put(record_of(), msgspec.json.encode(StoredVerdict(1, 1, 1, [], [])))
+        shop.holder.mirrors.add_watch(record_of(release="other"))
+        for end in [shop.holder.mirrors.add_watch(record_of()) for _ in range(2)]:
+            assert await is_connected()
+            end()
+        assert await is_connected() is False
+        shop.cluster.isolate(shop.holder_id)
+        assert await is_connected() is None, "a member that is down may have such a watch"
 
 
 @in_virtual_time

@@ -1,6 +1,5 @@
 """What a node reports of the stored verdicts, and what that costs."""
 
-import asyncio
 from unittest.mock import Mock
 from uuid import uuid4
 
@@ -11,7 +10,6 @@ from kvorum.mvcc.commands import Delete, Put
 from kvorum.mvcc.types import KeyRange, prefix_range
 from kvorum.node.mirrors import recent_changesets, verdicts
 from kvorum.schemas.verdicts import Remark, StoredVerdict, Verdict
-from tests.support.node.fakes import OTHER
 from tests.unit.node.kv.applying import apply
 from tests.unit.node.service_bench import ServiceBench
 
@@ -118,21 +116,3 @@ async def test_an_earlier_verdict_is_not_current(bench: ServiceBench) -> None:
     [verdict] = await listed(bench)
     assert (verdict.is_accepted, verdict.is_current, verdict.user) == (True, False, r"web\x1b")
     assert verdicts.count_rejections(bench.machine) == [(("app/", "web"), 0)]
-
-
-async def test_a_mirror_is_connected_until_its_last_watch_ends(bench: ServiceBench) -> None:
-    async def is_connected() -> bool | None:
-        await asyncio.sleep(0)  # The node publishes its watches.
-        [verdict] = await bench.service.mirrors.verdicts(keys, stale=True)
-        return verdict.is_connected
-
-    keys = prefix_range(b"app/")
-    accept_earlier(bench)
-    bench.service.mirrors.add_watch("_mirrors/app/@web/verdict/mirror/@other/")
-    ends = [bench.service.mirrors.add_watch("_mirrors/app/@web/verdict/mirror/@t/") for _ in range(2)]
-    for end in ends:
-        assert await is_connected()
-        end()
-    assert await is_connected() is False
-    bench.context.peers.levels[OTHER] = 0
-    assert await is_connected() is None, "a member that is down may have such a watch"
