@@ -25,7 +25,28 @@ class Break(NamedTuple):
     rejects: Callable[[str, str, str, str], bool] = lambda *_cell: False
 
 
-BREAKS: tuple[Break, ...] = ()
+BREAKS: tuple[Break, ...] = (
+    Break("Upgrade the nodes, then the applications and `kvorum mirror`, and the CLI last"),
+    Break("Writers whose steps pass through invalid settings"),
+    Break("An application can veto writes below its prefix"),
+    Break("Scripts that write settings"),
+    Break("Validators and `--check` commands"),
+    Break(
+        "Programs that call `/changesets/N/take-back`",
+        surface=(
+            "GET /changesets/{number}/take-back is gone",
+            "POST /changesets/{number}/take-back is gone",
+            "GET /verdicts 200 application/json.verdicts[].cannotCheck is gone",
+            "GET /verdicts 200 application/json.verdicts[].uncheckedRevision is gone",
+        ),
+    ),
+    Break("Schemas follow the specification"),
+    Break("Templates can fail or render differently"),
+    Break("A `--check` that needs the file's extension"),
+    Break("Scripts that run `retention forget`"),
+)
 
-UNNOTICEABLE: tuple[str, ...] = ()
+UNNOTICEABLE: tuple[str, ...] = (
+    "GET /verdicts header X-Kvorum-Connections takes only",  # Only `true` was documented.
+)
 """The beginnings of differences in the surface that no program of the manual can notice."""
