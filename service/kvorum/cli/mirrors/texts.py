@@ -141,7 +141,9 @@ def instance_lines(release: MirrorGroup) -> Iterator[str]:
     named = [each for each in release.instances if each.state in remaining][:BRIEF_INSTANCES_MAX]
     for instance in named:
         file = f"{instance.file}, " if instance.file else ""
-        yield f"{instance.host} ({file}process {instance.pid}): {state_text(instance)}"
+        is_explained = instance.state is InstanceState.REJECTS and release.problems
+        text = state_text(replace(instance, problem="") if is_explained else instance)
+        yield f"{instance.host} ({file}process {instance.pid}): {text}"
     for state, count in (remaining - Counter(each.state for each in named)).items():
         yield f"{counted(count, 'more instance' if named else 'instance')}: {STATE_TEXTS[state]}"
 
