@@ -32,12 +32,11 @@ def await_rollout(
 
     ``revision`` is that of the last write, or 0 if no key has changed. Raises ``NotInForce``.
     """
+    _flush(console)  # If this fails, the command can still report its undo.
     checks = client.checks
     is_followed = checks.followers or checks.has_old_node or "unchecked" in checks.states
-    if not (revision and is_followed):
-        return
-    _flush(console)
-    RolloutWait(client, arguments, console, WrittenKeys(keys, prefix, revision)).run()
+    if revision and is_followed:
+        RolloutWait(client, arguments, console, WrittenKeys(keys, prefix, revision)).run()
 
 
 def report_standing(
