@@ -123,6 +123,7 @@ def test_an_undo_and_its_dry_run_are_checked(shop: Shop, command: str) -> None:
     for options in ("--dry-run", ""):
         assert "shop v1 rejects this change" in shop.run(f"{line} {options}", code=1).err
     assert shop.run(f"{line} --dry-run -o json", code=1).json["check"]["state"] == "refused"
+    shop.kvorum(*line.replace("@", shop.folder).split(), typed="y\n", code=1)
     assert shop.stored()["rate"] == 6
     shop.run(f"{line} --keep-rejected")
     assert shop.stored()["rate"] == "x"
