@@ -58,7 +58,7 @@ export function Warnings({ warnings = [] }: { warnings: Remark[] | undefined }) 
 const SAYS: Record<CheckState, string> = {
   refused: "rejects this change.",
   invalid: "finds its settings invalid, with and without this change.",
-  unchecked: "has not checked this change: it did not answer in time, or its check does not work.",
+  unchecked: "has not checked this change: it did not answer in time, or could not check it.",
   accepted: "accepts this change.",
   skipped: "was not asked.",
 };
