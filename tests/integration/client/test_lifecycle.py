@@ -338,7 +338,7 @@ def test_started_recipes_run_in_a_forked_child(
     assert (keys("workers"), candidates(other, name), parent.returncode) == ({}, [], 0)
 
 
-DAEMON = """
+SYNC_PARENT = """
 import os, sys
 from kvorum.client import Client
 
@@ -349,15 +349,33 @@ if os.fork():
 print(os.getpid(), flush=True)
 sys.stdin.read()
 """
+ASYNC_PARENT = """
+import asyncio, os, sys
+from kvorum.client import AsyncClient
+
+async def main(url, prefix):
+    client = AsyncClient(url)
+    await client.mirror(prefix, type=dict[str, int], application=("shop", "v1")).start(wait_s=60)
+    if not os.fork():
+        print(os.getpid(), flush=True)
+        sys.stdin.read()
+    os._exit(0)
+
+asyncio.run(main(*sys.argv[1:]))
+"""
 
 
-def test_a_daemon_does_not_keep_its_parent_listed(url: str, other: Client, name: str) -> None:
-    command = [sys.executable, "-W", "ignore", "-c", DAEMON, url, name]
+def test_a_child_does_not_keep_its_parent_listed(
+    kind: str, url: str, other: Client, name: str
+) -> None:
+    program = SYNC_PARENT if kind == "sync" else ASYNC_PARENT
+    command = [sys.executable, "-W", "ignore", "-c", program, url, name]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as parent:
-        daemon = int(parent.stdout.readline())
+        child = int(parent.stdout.readline())
+        expected = [child] if kind == "sync" else []  # Only a Client's recipes resume there.
 
         def listed() -> list[int]:
             return [each.pid for group in other.mirrors(name).groups for each in group.instances]
 
-        eventually("only the daemon is an instance", lambda: listed() == [daemon])
+        eventually("the parent is no longer listed", lambda: listed() == expected, within_s=30)
         parent.communicate(timeout=60)

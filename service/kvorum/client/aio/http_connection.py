@@ -1,6 +1,8 @@
 """One HTTP/1.1 connection of the async client."""
 
 import asyncio
+import os
+import socket
 import threading
 from asyncio import Future
 from contextvars import Context
@@ -112,6 +114,17 @@ class Connection(asyncio.BufferedProtocol):
         if self._reader is not None and not self._transport.is_closing():
             http.reset_on_close(self._transport.get_extra_info("socket"))
         self._transport.abort()
+
+    def close_copy(self) -> None:
+        """In a child that has just been forked, close only its copy of the socket.
+
+        The transport belongs to the parent's event loop, and will close the descriptor's number
+        when it is collected. So that number gets an unconnected socket.
+        """
+        if not self._transport.is_closing():
+            with socket.socket() as unconnected:
+                number = self._transport.get_extra_info("socket").fileno()
+                os.dup2(unconnected.fileno(), number, inheritable=False)
 
     # --- asyncio.BufferedProtocol callbacks --------------------------------------------------
 

@@ -11,16 +11,18 @@ logged. This module performs the I/O for :mod:`kvorum.client.mirrors.progress` a
 
 import asyncio
 import logging
+import os
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any
+from weakref import WeakSet
 
 from kvorum.client.aio.background import Background, contained
 from kvorum.client.aio.executor import Executor
 from kvorum.client.aio.open_stream import OpenStream
-from kvorum.client.aio.runtime import close_in_children, wait_for
+from kvorum.client.aio.runtime import wait_for
 from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import ClientError, UnexpectedAnswer
 from kvorum.client.log import log
@@ -145,7 +147,7 @@ class MirrorInstance:
         progress = self.tracker.progress()
         stream = await self._open(self.identity.stream(progress))
         opened_s = lease_clock()
-        close_in_children(stream)
+        _open_streams.add(stream)
         self._stream = stream
         self._last_endpoint = stream.head.endpoint
         try:
@@ -154,6 +156,7 @@ class MirrorInstance:
                     await _Session(self, stream, progress).run()
         finally:
             self._stream = None
+            _open_streams.discard(stream)
             await self.executor.finish(stream.close)
         return lease_clock() - opened_s
 
@@ -319,3 +322,20 @@ class _Session:
     async def _send_answer(self, question: Question, results: list[StepResult] | None) -> None:
         answer = Answer(self._ticket, question.number, results, self._instance.validator.check_s)
         await self._post(instance_calls.answer(answer), "an answer")
+
+
+# --- Forks -----------------------------------------------------------------------------------
+
+_open_streams: WeakSet[OpenStream] = WeakSet()
+
+
+def _close_inherited_streams() -> None:
+    """Close a child's copies, which would keep its parent listed after the parent has exited."""
+    streams = tuple(_open_streams)
+    _open_streams.clear()
+    for stream in streams:
+        stream.close_copy()
+
+
+if hasattr(os, "register_at_fork"):  # not on Windows
+    os.register_at_fork(after_in_child=_close_inherited_streams)

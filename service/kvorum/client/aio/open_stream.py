@@ -34,6 +34,10 @@ class OpenStream(ABC):
     def leave(self) -> None:
         """Abandon an inherited stream, without affecting the event loop that opened it."""
 
+    def close_copy(self) -> None:
+        """In a child that has just been forked, close only its copy of the connection."""
+        self.leave()
+
     @abstractmethod
     async def interrupt(self) -> None:
         """Wake a reader that is waiting for data. Any task may call this."""

@@ -316,6 +316,9 @@ class _Stream(OpenStream):
     def leave(self) -> None:
         """Do nothing, because the other event loop closes the connection."""
 
+    def close_copy(self) -> None:
+        self._connection.close_copy()
+
     async def interrupt(self) -> None:
         await self.close()
 

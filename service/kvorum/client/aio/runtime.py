@@ -71,10 +71,6 @@ def defer_until_fork() -> bool:
     return False
 
 
-def close_in_children(_stream: object) -> None:
-    """Do nothing, because a forked child must not touch its parent's event loop."""
-
-
 async def wait_for(event: asyncio.Event, within_s: float) -> bool:
     """Wait until ``event`` is set, and return False on timeout."""
     with suppress(TimeoutError):

@@ -11,12 +11,14 @@ logged. This module performs the I/O for :mod:`kvorum.client.mirrors.progress` a
 """
 
 import logging
+import os
 import threading
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from typing import Any
+from weakref import WeakSet
 
 from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.errors import ClientError, UnexpectedAnswer
@@ -30,7 +32,7 @@ from kvorum.client.request import Call, Response
 from kvorum.client.sync.background import Background, contained
 from kvorum.client.sync.executor import Executor
 from kvorum.client.sync.open_stream import OpenStream
-from kvorum.client.sync.runtime import close_in_children, wait_for
+from kvorum.client.sync.runtime import wait_for
 from kvorum.client.wire.dialing import random_share
 from kvorum.client.wire.feeds import StreamInterrupted, parsed_event
 from kvorum.client.wire.retry import Router
@@ -146,7 +148,7 @@ class MirrorInstance:
         progress = self.tracker.progress()
         stream = self._open(self.identity.stream(progress))
         opened_s = lease_clock()
-        close_in_children(stream)
+        _open_streams.add(stream)
         self._stream = stream
         self._last_endpoint = stream.head.endpoint
         try:
@@ -155,6 +157,7 @@ class MirrorInstance:
                     _Session(self, stream, progress).run()
         finally:
             self._stream = None
+            _open_streams.discard(stream)
             self.executor.finish(stream.close)
         return lease_clock() - opened_s
 
@@ -320,3 +323,20 @@ class _Session:
     def _send_answer(self, question: Question, results: list[StepResult] | None) -> None:
         answer = Answer(self._ticket, question.number, results, self._instance.validator.check_s)
         self._post(instance_calls.answer(answer), "an answer")
+
+
+# --- Forks -----------------------------------------------------------------------------------
+
+_open_streams: WeakSet[OpenStream] = WeakSet()
+
+
+def _close_inherited_streams() -> None:
+    """Close a child's copies, which would keep its parent listed after the parent has exited."""
+    streams = tuple(_open_streams)
+    _open_streams.clear()
+    for stream in streams:
+        stream.close_copy()
+
+
+if hasattr(os, "register_at_fork"):  # not on Windows
+    os.register_at_fork(after_in_child=_close_inherited_streams)

@@ -35,6 +35,10 @@ class OpenStream(ABC):
     def leave(self) -> None:
         """Abandon an inherited stream, without affecting the process that opened it."""
 
+    def close_copy(self) -> None:
+        """In a child that has just been forked, close only its copy of the connection."""
+        self.leave()
+
     @abstractmethod
     def interrupt(self) -> None:
         """Wake a reader that is waiting for data. Any thread may call this."""

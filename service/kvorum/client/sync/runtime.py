@@ -46,7 +46,6 @@ started: dict[Any, None] = {}
 """The runners of the recipes that run until they are stopped, in the order of their start."""
 
 _greenlets: set[Any] = set()
-_own_streams: weakref.WeakSet[Any] = weakref.WeakSet()
 _fork_servers: set[int] = set()  # The PID of this process or an ancestor, if it is one.
 
 
@@ -172,14 +171,7 @@ def _hook_into(uwsgi: Any) -> None:
 # --- Forks and exit --------------------------------------------------------------------------
 
 
-def close_in_children(stream: Any) -> None:
-    """Make a forked child close its copy of a stream, so that the stream ends with this process."""
-    _own_streams.add(stream)
-
-
 def _after_fork() -> None:
-    for stream in tuple(_own_streams):
-        stream.leave()
     for greenlet in tuple(_greenlets):
         if greenlet is not sys.modules["gevent"].getcurrent():
             greenlet.kill(block=False)
