@@ -16,8 +16,14 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "cli.md"
 
-_RUN_BY_CHART = ("rollout before", "rollout after", "rollout restore", "rollout secrets")
-"""Commands that users do not type, so the page only names their options."""
+_TOPICS_FOR_OPERATORS = (
+    "Authentication",
+    "Cluster",
+    "Backup and recovery",
+    "Running nodes",
+    "For charts and diagnosis",
+)
+"""The guides show these commands in use, so the page leaves their options' meaning to --help."""
 
 _CODE_OR_OPTION = re.compile(r"`([^`]+)`|(--[a-z][a-z-]*)")
 
@@ -74,14 +80,15 @@ def _command_sections(parser: ArgumentParser) -> Iterator[str]:
     commands = _subcommands(parser)
     common = set(_options(parser))
     described: dict[_Option, str] = {}
+    for_operators = {name for topic in _TOPICS_FOR_OPERATORS for name in TOPICS[topic]}
     for name in chain.from_iterable(TOPICS.values()):
         yield f"\n### {name}"
         children = _subcommands(commands[name].parser)
         for command in children.values() or [commands[name]]:
             options = [option for option in _options(command.parser) if option not in common]
-            if command.name in _RUN_BY_CHART:
+            if name in for_operators:
                 names = ", ".join(f"`{option.name}`" for option in options)
-                yield f"\n{_title(command)} Options for the chart: {names}."
+                yield f"\n{_title(command)}" + (f" Takes {names}." if names else "")
                 continue
             yield from _command_lines(command, options, described)
             for option in options:

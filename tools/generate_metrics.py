@@ -25,8 +25,6 @@ _INTRODUCTION = f"""\
 # Metrics
 
 `GET /metrics` returns a node's metrics in the Prometheus text format, or as OpenMetrics on request.
-The dashboards say which values are normal, and the [runbooks](../runbooks/README.md) say what to do
-about others.
 
 A name that ends in `_total` is a counter, and the others are gauges or histograms. Labels follow
 in braces, and each section describes a label once. The usual `process_*` and `python_*` metrics are
@@ -37,9 +35,8 @@ node has under {SERIES_MAX}, plus about 20 for each further route and method in 
 adds 200 to 250 series with [etcd's names](migration.md#dashboards-and-alerts), plus up to 40 for
 each etcd method in use. Each declared prefix adds up to nine, and folders and owners up to 104.
 
-A series with the label `prefix` is shown only to a user who may read that prefix, or who has the
-role `kvorum:monitor`. Labels escape backslashes, unprintable characters and bytes
-that are not UTF-8.
+A series with the label `prefix` needs [permission](permissions.md#what-each-request-needs). Labels
+escape backslashes, unprintable characters and bytes that are not UTF-8.
 
 A rate misses the events that create a series, so the counters behind alerts and failure panels
 start at 0. For requests, these are {REQUEST_SERIES} series, and {ETCD_REQUEST_SERIES} more with

@@ -41,9 +41,9 @@ _INTRODUCTION = """\
 # Python API
 
 This page lists the signatures of `kvorum.client`, from which every type can be imported. See
-[Python client](python.md) for examples, and `help()` for arguments and exceptions. `AsyncClient`
-has the same methods as `Client`, for use with `await`, `async with` and `async for`. Its types
-start with `Async`, such as `AsyncMirror`.
+[Python client](python.md) for examples, and `help()` for each method's purpose, arguments and
+exceptions. `AsyncClient` has the same methods as `Client`, for use with `await`, `async with` and
+`async for`. Its types start with `Async`, such as `AsyncMirror`.
 
 Signatures omit `self`, and what follows from a default or from this table.
 
@@ -94,6 +94,9 @@ _RANGE_ARGUMENTS = ("prefix", "start", "end")
 _WRITE_ARGUMENTS = {'message=""', "changeset: Changeset = None", 'request_id=""', "timeout_s=None"}
 """The keyword arguments for which the introduction defines ``**write``."""
 
+_PARAPHRASE = re.compile(r"^(The result of [\w ]{1,25}|An? \w+)\.( |$)")
+"""A first sentence that only repeats the name of a type, such as "The result of a revert"."""
+
 _WIDTH = 100
 
 
@@ -113,7 +116,7 @@ def render() -> str:
         if shared:
             names = ", ".join(f"`{node.name}`" for node in shared)
             parts.append(f"Same as in `{shown_in[shared[0]]}`: {names}.\n")
-        parts += _members(own)
+        parts += _members(own, is_brief=title.lower().startswith("client"))
     builders = [node for node in _public(txn) if isinstance(node, ast.FunctionDef)]
     parts += ["## Transaction builders\n", "Import these from `kvorum.client.txn`.\n"]
     parts += [_stubs(builders), "The result of `key()` and `keys()` has these properties:\n"]
@@ -177,13 +180,13 @@ def _summary(node: ast.ClassDef | ast.FunctionDef) -> str:
     return re.sub(r":\w+:`~?", "`", text).replace("``", "`")
 
 
-def _members(nodes: list[ast.FunctionDef]) -> Iterator[str]:
+def _members(nodes: list[ast.FunctionDef], *, is_brief: bool = False) -> Iterator[str]:
     """Yield a list of the properties, and the stubs of the methods."""
     properties = [node for node in nodes if _is_property(node)]
     if properties:
         yield "".join(f"- `{_typed_name(node)}`: {_summary(node)}\n" for node in properties)
     if methods := [node for node in nodes if node not in properties]:
-        yield _stubs(methods)
+        yield _stubs(methods, is_brief=is_brief)
 
 
 def _is_property(node: ast.FunctionDef) -> bool:
@@ -194,12 +197,16 @@ def _typed_name(node: ast.FunctionDef) -> str:
     return f"{node.name}: {_source(node.returns)}" if node.returns else node.name
 
 
-def _stubs(functions: list[ast.FunctionDef]) -> str:
-    return "```python\n" + "\n\n".join("".join(_stub(node)) for node in functions) + "```\n"
+def _stubs(functions: list[ast.FunctionDef], *, is_brief: bool = False) -> str:
+    stubs = ("".join(_stub(node, is_brief=is_brief)) for node in functions)
+    return "```python\n" + "\n\n".join(stubs) + "```\n"
 
 
-def _stub(node: ast.FunctionDef) -> Iterator[str]:
-    """Yield the lines of a function definition whose body is its summary."""
+def _stub(node: ast.FunctionDef, *, is_brief: bool) -> Iterator[str]:
+    """Yield the lines of a function definition whose body is its summary.
+
+    With ``is_brief``, a summary of one sentence is omitted, because the client's guide explains it.
+    """
     arguments = _arguments(node.args)
     result = f" -> {_source(node.returns)}".removesuffix(" -> None") if node.returns else ""
     line = f"def {node.name}({', '.join(arguments)}){result}:"
@@ -208,7 +215,9 @@ def _stub(node: ast.FunctionDef) -> Iterator[str]:
         line = f"def {node.name}(\n{indented}){result}:"
     for decorator in node.decorator_list:
         yield f"@{_source(decorator)}\n"
-    yield f'{line}\n    """{_summary(node)}"""\n' if _summary(node) else f"{line} ...\n"
+    summary = _summary(node)
+    is_shown = re.search(r"[.;] ", summary) if is_brief else summary
+    yield f'{line}\n    """{summary}"""\n' if is_shown else f"{line} ...\n"
 
 
 def _arguments(node: ast.arguments) -> list[str]:
@@ -258,7 +267,8 @@ def _class_list(module: ModuleType) -> str:
         title = f"{name}({bases})" if bases else name
         attributes = ", ".join(f"`{text}`" for text in _attributes(node))
         details = f"<br>{attributes}" if attributes else ""
-        items.append(f"- **`{title}`**: {_summary(node)}{details}\n")
+        summary = _PARAPHRASE.sub("", _summary(node))
+        items.append(f"- **`{title}`**{': ' * bool(summary)}{summary}{details}\n")
     return "".join(items)
 
 
