@@ -1989,6 +1989,7 @@ paths:
       summary: Preview the revert of a changeset
       description: Returns a page of its keys, with what a revert would do now. It fails as the revert
         would, except that the first page has the applications' answers in `check`, even for a refusal.
+        If a quota has no room for the revert, the error has a `cursor` that lists the keys anyway.
       operationId: previewRevert
       parameters:
       - name: number
@@ -2083,6 +2084,8 @@ paths:
           $ref: '#/components/responses/InternalError'
         '503':
           $ref: '#/components/responses/NoLeader'
+        '507':
+          $ref: '#/components/responses/Full'
     post:
       tags:
       - keys
@@ -11722,6 +11725,10 @@ components:
             exist, and otherwise `conflict`.'
           examples:
           - not-found
+          type: string
+        cursor:
+          description: 'Previews of a revert that exceeds a quota: the `cursor` of the preview''s first
+            page.'
           type: string
         check:
           $ref: '#/components/schemas/CheckReport'

@@ -30,7 +30,7 @@ from kvorum.node.kv.locks import (
     wait_for_delete,
     withdraw_in_background,
 )
-from kvorum.node.kv.revert_plans import RevertItem, RevertPage
+from kvorum.node.kv.revert_plans import RevertItem, RevertPage, RevertTooLarge
 from kvorum.node.kv.revert_rules import RevertAction, RevertPosition
 from kvorum.node.kv.txn_results import (
     RESULTS_BYTES_MAX,

@@ -189,6 +189,10 @@ class Problem(Model, frozen=True, kw_only=True):
             "not-found",
         ),
     ] = UNSET
+    cursor: Annotated[
+        str | UnsetType,
+        doc("Previews of a revert that exceeds a quota: the `cursor` of the preview's first page."),
+    ] = UNSET
     check: CheckReport | UnsetType = UNSET
     last_contact_ms: LastContactMs | UnsetType = UNSET
     behind_ms: BehindMs | UnsetType = UNSET

@@ -13,7 +13,7 @@ from kvorum.bulk.caller import caller_of
 from kvorum.bulk.formats.spool import Spool, Spooled
 from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.selection import Scope, Selection, Span, named
-from kvorum.client.errors import Compacted, InvalidRequest, PermissionDenied
+from kvorum.client.errors import Compacted, Full, InvalidRequest, PermissionDenied
 from kvorum.client.model import Author, KeyValue
 from kvorum.client.request import Call, Query
 from kvorum.client.sync.streams import Items
@@ -236,15 +236,25 @@ def revert_preview(
 ) -> Iterator[revert_calls.RevertPage]:
     """Yield the pages of what the revert of a changeset would do now.
 
-    If it ``is_checked``, the first page has the answers of the running applications.
+    If it ``is_checked``, the first page has the answers of the running applications. If a quota has
+    no room for the revert, ``Full`` is raised after the last page.
     """
-    first = revert_calls.preview(changeset, "", values=values)
     executor = client.executor
-    page = executor.run(executor.in_check_mode(first) if is_checked else without_check(first))
-    yield page
-    while page.cursor:
-        page = executor.run(revert_calls.preview(changeset, page.cursor, values=values))
-        yield page
+
+    def pages_from(cursor: str) -> Iterator[revert_calls.RevertPage]:
+        while cursor:
+            page = executor.run(revert_calls.preview(changeset, cursor, values=values))
+            yield page
+            cursor = page.cursor
+
+    call = revert_calls.preview(changeset, "", values=values)
+    try:
+        first = executor.run(executor.in_check_mode(call) if is_checked else without_check(call))
+    except Full as error:
+        yield from pages_from(revert_calls.cursor_in(error))
+        raise
+    yield first
+    yield from pages_from(first.cursor)
 
 
 def revision_at(histories: Sequence[ChangeHistory], time_ms: int) -> int:

@@ -15,7 +15,7 @@ from kvorum.cli.output import LISTED_MAX, counted, json_block_from_list, printab
 from kvorum.cli.parsers.changes import RevertArguments
 from kvorum.cli.session import with_writer
 from kvorum.cli.stdio import Console, Exit
-from kvorum.client.errors import Compacted
+from kvorum.client.errors import Compacted, Full
 from kvorum.client.tool_client import ToolClient
 from kvorum.client.wire import revert_calls
 from kvorum.client.wire.revert_calls import RevertItem, RevertPage, RevertTally
@@ -34,7 +34,17 @@ class _Pages:
         self.title = f"changeset {number}"
         self.revert_cursor = ""
         self.check: CheckReport | None = None
+        self.shortage: Full | None = None
         self._number = number
+
+    def previewed(self, pages: Iterable[RevertPage]) -> Iterator[KeyChange]:
+        """Yield the changes of a preview, also if a quota has no room for them."""
+        try:
+            yield from self.changes(pages)
+        except Full as error:
+            if not self.counts:
+                raise
+            self.shortage = error
 
     def changes(self, pages: Iterable[RevertPage]) -> Iterator[KeyChange]:
         for page in pages:
@@ -157,6 +167,9 @@ def run_revert(client: ToolClient, arguments: RevertArguments, console: Console)
         preview = _preview(client, arguments, console, asks=asks)
     except Compacted as error:
         raise _compacted(error) from error
+    if preview.shortage:
+        console.flush()
+        raise preview.shortage
     preview.tally.check()
     if arguments.dry_run:
         if arguments.output not in ("json", "raw"):
@@ -176,7 +189,7 @@ def _preview(
     pages = _Pages(arguments.changeset)
     values = shows_values(arguments, console.stderr if asks else console.stdout)
     is_checked = asks or arguments.dry_run  # Otherwise the first step's check is enough.
-    changes = pages.changes(
+    changes = pages.previewed(
         revert_preview(client, arguments.changeset, values=values, is_checked=is_checked)
     )
     if arguments.dry_run and arguments.output == "json":

@@ -37,6 +37,7 @@ from kvorum.cli.progress import ConsoleReporter
 from kvorum.cli.session import with_writer
 from kvorum.cli.shell_commands import check_prefix
 from kvorum.cli.stdio import Console, Exit
+from kvorum.client.errors import Full
 from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.checks import CheckReport
 from kvorum.util.reporting import InvalidOption, ToolError
@@ -101,6 +102,8 @@ def run_rollback(client: ToolClient, arguments: RollbackArguments, console: Cons
             check = check_dry_run(client, plan.changes, warn, prefix=common_prefix(keys))
             rollback.print_result(revision, check)
             report_dry_run(check, arguments, console)
+            if shortage := reconciler.shortage(plan):
+                raise Full(shortage)
         else:
             rollback.print_result(revision)
             await_rollout(client, arguments, console, keys=keys, revision=revision or 0)
@@ -210,8 +213,6 @@ class _Rollback(NamedTuple):
             if name not in known:
                 revision = self.past.revision
                 warnings.append(f"{printable(name)} exists neither now nor at revision {revision}")
-        if self.arguments.dry_run and (shortage := self.reconciler.shortage(plan)):
-            warnings.append(shortage)
         return warnings
 
     def carry_out(self) -> int | None:

@@ -8,6 +8,7 @@ from kvorum.client.errors import (
     ClientError,
     Compacted,
     Conflict,
+    Full,
     InvalidRequest,
     OutcomeUnknown,
     RevertIncomplete,
@@ -52,6 +53,11 @@ class RevertPage(Struct, rename="camel"):
 def preview(number: int, cursor: str, *, values: bool = False) -> Call[RevertPage]:
     query = (*_query(cursor), *flag("values", values))
     return read_call("preview_revert", _path(number), reader(RevertPage), query)
+
+
+def cursor_in(error: Full) -> str:
+    """Return the cursor that lists a preview which exceeds a quota, or "" if the error has none."""
+    return str(error.problem.fields.get("cursor", "")) if error.problem else ""
 
 
 def step(number: int, cursor: str) -> Call[RevertPage]:

@@ -46,6 +46,14 @@ from kvorum.schemas.checks import CheckReport
 _CHECKED_AT_ONCE: Final = 2000
 
 
+class RevertTooLarge(Full):
+    """A quota has no room for a revert. A preview that starts at ``listing`` still lists it."""
+
+    def __init__(self, message: str, listing: RevertPosition) -> None:
+        super().__init__(message)
+        self.listing = listing
+
+
 class RevertItem(Struct, frozen=True, gc=False):
     """A key that differs from its earlier state.
 
@@ -107,7 +115,7 @@ class RevertPlanner:
             permissions.check_lease(Access.WRITE, self._machine.lease(lease))
 
     async def check_quotas(self, changeset: NetChanges, start: RevertPosition) -> None:
-        """Raise ``Full`` if any step would exceed the quota of a prefix or of the store."""
+        """Raise ``RevertTooLarge`` if a step would exceed the quota of a prefix or the store."""
         forecast = SpaceForecast(self._machine, self._quota_bytes)
         sizes_bytes = (charge_of(change.key, change.before) for change in changeset.changes)
         position = None if forecast.certainly_fits(sizes_bytes) else start
@@ -119,7 +127,9 @@ class RevertPlanner:
             position = page.rest
             await sleep(0)
         if forecast.exceeded is not None:
-            raise Full(forecast.exceeded.visible(self._permissions.may_read).describe())
+            message = forecast.exceeded.visible(self._permissions.may_read).describe()
+            first_key = changeset.changes[0].key
+            raise RevertTooLarge(message, RevertPosition(first_key, start.seen_revision))
 
     def _check_readable(self, changeset: NetChanges, key: bytes) -> None:
         """Raise ``PermissionDenied`` without naming the key, which the caller may not know."""

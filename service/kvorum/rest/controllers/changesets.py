@@ -9,7 +9,14 @@ from msgspec import UNSET, UnsetType
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import Record
 from kvorum.net.asgi import Headers
-from kvorum.node.api import KvService, RevertAction, RevertItem, RevertPage, RevertPosition
+from kvorum.node.api import (
+    KvService,
+    RevertAction,
+    RevertItem,
+    RevertPage,
+    RevertPosition,
+    RevertTooLarge,
+)
 from kvorum.rest import schemas
 from kvorum.rest.controllers.key_history import (
     AuthorText,
@@ -23,6 +30,7 @@ from kvorum.rest.errors import (
     CONFLICT,
     FULL,
     TOO_LARGE,
+    RequestFailed,
     check_headers,
     command_error,
     replay_headers,
@@ -123,7 +131,7 @@ class ChangesetController(Controller):
     @get(
         "/revert",
         operation_id="previewRevert",
-        responses=errors(COMPACTED, TOO_LARGE, *READ_ERRORS),
+        responses=errors(COMPACTED, FULL, TOO_LARGE, *READ_ERRORS),
     )
     async def preview_revert(
         self,
@@ -139,9 +147,13 @@ class ChangesetController(Controller):
 
         Returns a page of its keys, with what a revert would do now. It fails as the revert would,
         except that the first page has the applications' answers in `check`, even for a refusal.
+        If a quota has no room for the revert, the error has a `cursor` that lists the keys anyway.
         """
         changeset = _parse_number(number)
-        page = await kv.reverts.preview(changeset, _position(cursor))
+        try:
+            page = await kv.reverts.preview(changeset, _position(cursor))
+        except RevertTooLarge as error:
+            raise RequestFailed(FULL, str(error), cursor=_cursor(error.listing)) from error
         items = [_item(item, (preview or 0) if values else None) for item in page.items]
         return _response(kv, request_id, page, items)
 

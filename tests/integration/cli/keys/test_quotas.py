@@ -164,17 +164,26 @@ def test_a_revert_beyond_a_quota_changes_nothing_and_its_dry_run_says_so(
     for options in (("--dry-run",), ("--yes",)):
         result = kvorum("revert", str(deleted), *options, code=1)
         assert "the prefix 'team/' has no room" in result.err
+        assert "+ team/0\n" in result.out
+    listed = kvorum("revert", str(deleted), "--dry-run", "-o", "json", code=1)
+    assert len(json.loads(listed.out)["changes"]) == 1200
+    assert json.loads(listed.err)["kind"] == "full"
     assert client.quotas.list()[0].keys == 0
 
 
-def test_the_dry_run_of_a_rollback_reports_a_quota(kvorum: CommandLine, client: Client) -> None:
+def test_the_dry_run_of_a_rollback_beyond_a_quota_lists_its_changes_and_fails(
+    kvorum: CommandLine, client: Client
+) -> None:
     revision = client.put("team/a", LARGE).revision
     client.delete("team/a")
     client.quotas.set("team/", bytes_max=1024)
     arguments = "rollback", "--prefix", "team/", "--to", str(revision), "--dry-run"
-    assert "the prefix 'team/' has no room" in kvorum(*arguments).err
-    (warning,) = kvorum(*arguments, "-o", "json").json["warnings"]
-    assert "the prefix 'team/' has no room" in warning
+    result = kvorum(*arguments, code=1)
+    assert "+ team/a\n" in result.out
+    assert "the prefix 'team/' has no room" in result.err
+    listed = kvorum(*arguments, "-o", "json", code=1)
+    assert [change["key"] for change in json.loads(listed.out)["changes"]] == ["team/a"]
+    assert json.loads(listed.err)["kind"] == "full"
 
 
 def test_a_dry_run_in_a_full_store_fails_if_the_import_would(tmp_path: Path) -> None:
