@@ -52,7 +52,7 @@ Signatures omit `self`, and what follows from a default or from this table.
 | without a type or default | a `str` |
 | with the default `None` | accepts `None` besides its type |
 | a name that ends in `_s` | a `Duration`: a number of seconds or a `timedelta` |
-| `timeout_s=None` | overrides the client's timeout |
+| `timeout_s=None` | overrides the client's timeout; implied for `client.leases` and the other groups |
 | `prefix=None`, `start=None`, `end=None` | a `str` |
 | `**write` | `message=""`, `changeset: Changeset = None`, `request_id=""` and `timeout_s=None` |
 
@@ -116,17 +116,24 @@ def render() -> str:
         if shared:
             names = ", ".join(f"`{node.name}`" for node in shared)
             parts.append(f"Same as in `{shown_in[shared[0]]}`: {names}.\n")
-        parts += _members(own, is_brief=title.lower().startswith("client"))
+        members = list(_members(own, is_brief=title.lower().startswith("client")))
+        parts += map(_without_timeout, members) if title.startswith("client.") else members
     builders = [node for node in _public(txn) if isinstance(node, ast.FunctionDef)]
     parts += ["## Transaction builders\n", "Import these from `kvorum.client.txn`.\n"]
     parts += [_stubs(builders), "The result of `key()` and `keys()` has these properties:\n"]
     parts += _members(_methods(txn.Subjects))
-    parts += ["## Result types\n", "These immutable types are in `kvorum.client.model`.\n"]
-    parts += [_class_list(model), "## Checks and instances\n"]
+    parts += ["## Result types\n", "These immutable types are in `kvorum.client.model`."]
+    parts += ["Here and in the next section, an attribute without a type is a `str`.\n"]
+    parts += [_result_list(model), "## Checks and instances\n"]
     parts += ["These are the types in `SettingsRejected.report`, and in the result of `mirrors`.\n"]
-    parts += ["".join(map(_class_list, (checks, instances, verdicts))), "## Exceptions\n"]
+    parts += ["".join(map(_result_list, (checks, instances, verdicts))), "## Exceptions\n"]
     parts += ["These are also in `kvorum.client.errors`.\n"]
     return "\n".join([*parts, _class_list(errors)])
+
+
+def _without_timeout(stubs: str) -> str:
+    """Remove the argument that the introduction names for all methods of the client's groups."""
+    return re.sub(r"(, )?(\*, )?timeout_s=None(?=\))|    timeout_s=None,\n", "", stubs)
 
 
 def _public(module: ModuleType) -> list[ast.ClassDef | ast.FunctionDef]:
@@ -256,6 +263,10 @@ def _source(node: ast.expr) -> str:
     return text.replace("Job[Leadership, T]", "Callable[[Leadership], T]")
 
 
+def _result_list(module: ModuleType) -> str:
+    return _class_list(module).replace(": str`", "`")
+
+
 def _class_list(module: ModuleType) -> str:
     """Return a list of the module's classes, with their base classes and attributes."""
     items = []
@@ -287,7 +298,7 @@ def _attributes(node: ast.ClassDef) -> Iterator[str]:
             case ast.AnnAssign(ast.Name(name), annotation) if _is_public(name):
                 yield f"{name}: {_source(_without_metadata(annotation))}"
             case ast.Assign([ast.Name(name)], ast.Constant(str(value))) if name.isupper():
-                yield f'{name} = "{value}"'
+                yield f'{name}="{value}"'
             case ast.FunctionDef(decorator_list=[ast.Name("property")]):
                 yield _typed_name(member)
             case ast.FunctionDef("__init__"):
