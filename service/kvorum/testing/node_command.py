@@ -6,6 +6,7 @@ Its nodes are run by the ``kvorum serve`` of another one, such as pipx creates.
 Either way, a node leads its own process group, and exits when its standard input is closed.
 """
 
+import faulthandler
 import gc
 import json
 import os
@@ -133,6 +134,7 @@ def _node_environ() -> dict[str, str]:
 
 def _serve(variables: Mapping[str, str]) -> int:
     """Run one node. Unlike `kvorum serve`, this also runs where a sync is not durable (macOS)."""
+    faulthandler.enable()
     gc.disable()  # Imported objects live forever, so scanning them only slows the start.
     from kvorum.app.process import run  # noqa: PLC0415 - only the node's process needs the server
     from kvorum.errors import StartError  # noqa: PLC0415

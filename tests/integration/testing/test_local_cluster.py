@@ -1,6 +1,8 @@
 """``LocalCluster``, used as an application's tests would use it."""
 
 import os
+import resource
+import signal
 import subprocess
 import sys
 from pathlib import Path
@@ -46,6 +48,16 @@ def test_reset_removes_keys_leases_locks_and_history(node: LocalCluster) -> None
         with pytest.raises(Compacted):
             client.get("key", revision=first)
         node.reset()
+
+
+def test_a_segmentation_fault_is_in_the_logs(node: LocalCluster) -> None:
+    [(url, process)] = node._processes.items()
+    resource.prlimit(process.pid, resource.RLIMIT_CORE, (0, 0))
+    process.send_signal(signal.SIGSEGV)
+    process.wait()
+    node.kill(url)
+    node.restart()
+    assert "Fatal Python error: Segmentation fault" in node.logs()
 
 
 def test_reset_removes_users_and_authentication(node: LocalCluster) -> None:
