@@ -55,10 +55,11 @@ FOLDER_TIERS = {
 WAITING_JOBS = (
     # Both mount file systems and would see each other's.
     ("tests/faults/chaos", "tests/deploy/pods"),
-    ("tests/integration/console",),
-    ("tests/integration/app",),
-    ("tests/integration/cli",),
+    # These two use little CPU time, so they run beside the chaos tests.
     ("tests/integration/cli/rollouts",),
+    ("tests/integration/app",),
+    ("tests/integration/console",),
+    ("tests/integration/cli",),
     ("tests/integration/e2e", "tests/compat/released"),  # Both need the ports of 1.env to 5.env.
     ("tests/integration/client",),
     ("tests/integration",),
@@ -79,9 +80,9 @@ COMPUTE_JOBS = (
     ("tests",),
 )
 VIRTUAL_TIME_JOBS = (
+    ("tests/faults/simulation",),
     ("tests/integration/etcd", "tests/integration/node"),
     ("tests/integration/client/interruptions",),
-    ("tests/faults/simulation",),
     ("tests/properties",),
 )
 NICENESS: dict[tuple[str, ...], int] = {
