@@ -52,7 +52,7 @@ Signatures omit `self`, and what follows from a default or from this table.
 | without a type or default | a `str` |
 | with the default `None` | accepts `None` besides its type |
 | a name that ends in `_s` | a `Duration`: a number of seconds or a `timedelta` |
-| `timeout_s=None` | overrides the client's timeout; implied for `client.leases` and the other groups |
+| `timeout_s=None` | overrides the client's timeout; every method of a `client.…` group takes it |
 | `prefix=None`, `start=None`, `end=None` | a `str` |
 | `**write` | `message=""`, `changeset: Changeset = None`, `request_id=""` and `timeout_s=None` |
 
