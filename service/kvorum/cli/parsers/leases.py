@@ -138,8 +138,8 @@ With --check, KEY exists only while a shell command succeeds. The check runs eve
 fails if it takes longer than the TTL or 30 s. Two failures in a row remove KEY.
 
 On SIGTERM, SIGINT or SIGQUIT, KEY is removed first, and COMMAND gets the signal after --drain, so
-that clients stop using it before it stops. A second signal ends that wait. SIGHUP, SIGUSR1 and
-SIGUSR2 are forwarded at once. If `kvorum` itself is killed, COMMAND gets SIGKILL.
+that clients stop using it before it stops. A second signal ends that wait. SIGHUP, SIGUSR1, SIGUSR2
+and SIGWINCH are forwarded at once. If `kvorum` itself is killed, COMMAND gets SIGKILL.
 
 examples:
   kvorum register web/servers/a 10.0.0.7:3000 -- node server.js
