@@ -2,7 +2,9 @@
 
 A rejection refuses a write, so it needs proof. A schema or a template always gives the same
 result. The check command can fail by chance, or be broken. Its failure therefore counts only if it
-then passes on the last valid content, and fails on the candidate again.
+then passes on the last valid content, and fails on the candidate again. If a writer would not wait
+for three runs, the last two overlap. They may disturb each other, so they can confirm a failure,
+but prove nothing else.
 
 A key with a granted lease is a *registration*, and every other key is a setting. No node asks about
 a registration, and one faulty backend must not stop the others from being listed. So an invalid one
@@ -24,6 +26,7 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from copy import copy
+from functools import partial
 from time import monotonic
 from typing import NamedTuple
 
@@ -32,9 +35,11 @@ from kvorum.client.errors import TypeMismatch
 from kvorum.client.mirrors.validator import Invalid, Result, Unchecked, Valid
 from kvorum.client.model import KeyValue
 from kvorum.client.typed_settings.fields import summary
+from kvorum.file_mirror.overlapping import second_run
 from kvorum.file_mirror.recent_checks import RecentChecks
 from kvorum.file_mirror.reloading import retry_delay_s
 from kvorum.file_mirror.rendering import Renderer, left_out
+from kvorum.schemas.checks import CHECK_S
 from kvorum.schemas.own_keys import OWN_PREFIXES, is_own
 from kvorum.schemas.verdicts import Remark
 from kvorum.util.cpu_limit import VALIDATION_CPU_S, TookTooLong
@@ -48,6 +53,9 @@ _SHORT_LIMIT_FACTOR = 3
 _SHORT_LIMIT_S_MIN = 1.0
 _SUSPENSION_FACTOR = 4
 """A suspension lasts at least this many times as long as the retry that has failed."""
+_OVERLAP_S_MIN = CHECK_S / 4
+_OVERLAP_S_MAX = CHECK_S / 2
+"""Runs overlap if one takes this long: most writers then wait for two in turn, but not three."""
 
 _log = logging.getLogger("kvorum.mirror")
 
@@ -246,10 +254,21 @@ class Judge:
         text = failure.problems[0].text.partition(";")[0]
         if control is None:
             raise _CannotCheck(f"{text}, and it has not yet passed on any settings")
+        if self._fails_beside(failure, control):
+            return failure
         if self._attempt(control.items, is_control=True).problems:
             self._recent.clear()
             raise _ControlFailed(f"{text}, and it also fails on the last valid settings")
         return self._attempt(failure.items)
+
+    def _fails_beside(self, failure: _Attempt, control: _Attempt) -> bool:
+        """Return True if overlapping runs are worth trying, and confirm a failure."""
+        is_worthwhile = self._is_question and _OVERLAP_S_MIN < self._recent.last_s < _OVERLAP_S_MAX
+        if self._check is None or failure.check is None or not is_worthwhile:
+            return False
+        with second_run(partial(self._check, control.content, CHECK_S)) as of_control:
+            repeated = self._run(self._check, failure.content, LIMIT_S)
+            return repeated.code == failure.check.code and of_control.result().code == 0
 
     def _remembered(self, confirmed: _Attempt) -> _Attempt:
         if self._is_question and confirmed.check is not None:
@@ -307,19 +326,27 @@ class Judge:
             attempt = self._attempt(_without(attempt.items, named))
         if not attempt.problems:
             return attempt, warnings
-        start = self._valid_part(attempt.items, suspects) if suspects else None
-        if start is None:
-            return self._remembered(self._confirm(attempt, self._valid)), warnings
+        start = self._valid_part(attempt.items, suspects) if suspects else attempt
+        if start.problems:
+            # If the template rejects a suspect, only the check has judged the other keys.
+            is_hidden = attempt.is_certain and not start.is_certain and self._valid is not None
+            start = self._remembered(self._confirm(start if is_hidden else attempt, self._valid))
+            if start.problems:
+                return start, warnings
         rest = list(_without(suspects, start.items).values())
         return self._add(start, rest, warnings), warnings
 
-    def _valid_part(self, items: _Items, suspects: _Items) -> _Attempt | None:
-        """Find valid keys that have none of the suspects, or else one."""
+    def _valid_part(self, items: _Items, suspects: _Items) -> _Attempt:
+        """Find valid keys with at most one suspect. Otherwise prefer a failure of the check."""
         others = _without(items, suspects)
         newest = sorted(suspects.values(), key=lambda item: -item.mod_revision)
         lone = [{item.key: item} for item in newest[:_LONE_REGISTRATIONS_MAX]]
-        attempts = (self._attempt(others | added) for added in ({}, *lone))
-        return next((attempt for attempt in attempts if not attempt.problems), None)
+        failures = []
+        for added in ({}, *lone):
+            if not (attempt := self._attempt(others | added)).problems:
+                return attempt
+            failures.append(attempt)
+        return min(failures, key=lambda failure: failure.is_certain)
 
     def _add(self, valid: _Attempt, added: list[KeyValue], warnings: list[Remark]) -> _Attempt:
         """Add all valid registrations by bisection, and append a warning for each other one."""

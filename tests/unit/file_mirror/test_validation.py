@@ -3,6 +3,7 @@
 import json
 import math
 import random
+import threading
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any, override
@@ -14,19 +15,22 @@ from kvorum.client.mirrors.validator import Invalid, Result, Unchecked, Valid
 from kvorum.client.model import KeyValue
 from kvorum.file_mirror import recent_checks, rendering, validation
 from kvorum.file_mirror.rendering import Renderer
+from kvorum.file_mirror.templates import Template
 from kvorum.file_mirror.validation import GaveWay, Judge
+from kvorum.schemas.checks import CHECK_S
 from kvorum.util.timed_commands import Finished
+from tests.support.wait import eventually
 
 
 class Bench:
     """A validator whose check rejects "bad", unless ``script`` has its next exit codes."""
 
-    def __init__(self, schema: Schema | None = None) -> None:
+    def __init__(self, schema: Schema | None = None, form: Template | str = "json") -> None:
         self.script: list[int | None] = []
         self.rejects: Callable[[bytes], bool] = lambda content: b"bad" in content
         self.runs = 0
         self.items: list[KeyValue] = []
-        self.judge = Judge(Renderer("app/", "json", schema), self._check)
+        self.judge = Judge(Renderer("app/", form, schema), self._check)
 
     def _check(self, content: bytes, limit_s: float, is_cancelled: Callable[[], bool]) -> Finished:
         self.runs += 1
@@ -174,6 +178,24 @@ def test_a_broken_check_leaves_no_registration_out(bench: Bench) -> None:
     assert outcome(bench.validate("first", a="good")) == "unchecked"
 
 
+@pytest.mark.parametrize(
+    ("codes", "expected"), [([1] * 9, "unchecked"), ([1], "accepted"), ([1, 0, 1], "rejected")]
+)
+def test_a_registration_that_the_template_rejects_proves_no_failure_of_the_check(
+    tmp_path: Path, codes: list[int | None], expected: str
+) -> None:
+    (path := tmp_path / "t.j2").write_text(
+        "{{ settings.mode }} {{ settings.servers.values()|join }}"
+    )
+    bench = Bench(form=Template(path))
+    servers = {"a": "good", "b": "two\nlines"}
+    assert left_out(bench.validate("first", **servers)) == {"b"}
+    bench.script = codes.copy()
+    checked = bench.ask("second", **servers)
+    assert outcome(checked) == expected
+    assert "line break" not in str(getattr(checked, "problems", ""))
+
+
 def test_a_setting_that_breaks_valid_registrations_is_rejected(bench: Bench) -> None:
     bench.validate("first", a="good")
     bench.rejects = lambda content: b"tls" in content and b"good" in content
@@ -220,6 +242,92 @@ def test_a_runaway_pattern_is_interrupted(tmp_path: Path, monkeypatch: pytest.Mo
     monkeypatch.setattr("kvorum.bulk.settings_types.schema_process.VALIDATION_CPU_S", 0.1)
     [problem] = bench.validate("a" * 80 + "!").problems
     assert problem.text == "validation takes more than 0.1 s"
+
+
+class Slow(Bench):
+    """Its check takes ``run_s`` on a virtual clock, which only the main thread's runs advance.
+
+    ``beside`` is the exit code of a run in another thread.
+    """
+
+    def __init__(self, monkeypatch: pytest.MonkeyPatch, run_s: float, beside: int | None) -> None:
+        super().__init__()
+        self.run_s, self.beside = run_s, beside
+        self.now_s = 0.0
+        self.overlaps = 0
+        monkeypatch.setattr(validation, "monotonic", lambda: self.now_s)
+        self.validate("first")
+        self.now_s = 0.0
+
+    @override
+    def _check(self, content: bytes, limit_s: float, is_cancelled: Callable[[], bool]) -> Finished:
+        if threading.current_thread() is threading.main_thread():
+            self.now_s += self.run_s
+            return super()._check(content, limit_s, is_cancelled)
+        assert b"first" in content
+        self.overlaps += 1
+        return Finished(self.beside, "failed")
+
+
+@pytest.mark.parametrize("run_s", [0.1, 0.5, 0.7, 0.9])
+def test_a_typo_is_refused_while_its_writer_waits(
+    monkeypatch: pytest.MonkeyPatch, run_s: float
+) -> None:
+    bench = Slow(monkeypatch, run_s, beside=0)
+    assert outcome(bench.ask("bad")) == "rejected"
+    assert bench.now_s < CHECK_S
+
+
+@pytest.mark.parametrize(
+    ("codes", "beside", "expected"),
+    [
+        pytest.param([1, 1, 1], 1, "unchecked", id="broken"),
+        pytest.param([1, 0, 0, 0], 0, "accepted", id="fails once"),
+        pytest.param([1, 1, 0, 0], 1, "accepted", id="fails for a while"),
+        pytest.param([1, 1, 0, 1], 1, "rejected", id="a typo, and a check that takes a lock"),
+        pytest.param([1, 1, 0, 1], None, "rejected", id="a typo, and no second process"),
+        pytest.param([1, 0, 0, 1], 0, "rejected", id="a typo, and one temporary file for all runs"),
+    ],
+)
+def test_unless_overlapping_runs_prove_a_typo_they_are_repeated_in_turn(
+    monkeypatch: pytest.MonkeyPatch, codes: list[int | None], beside: int | None, expected: str
+) -> None:
+    bench = Slow(monkeypatch, 0.7, beside)
+    bench.script = codes.copy()
+    assert (outcome(bench.ask("second")), bench.script) == (expected, [])
+
+
+@pytest.mark.parametrize(("run_s", "is_stored"), [(0.3, False), (3, False), (0.7, True)])
+def test_runs_overlap_only_if_a_writer_needs_it(
+    monkeypatch: pytest.MonkeyPatch, run_s: float, is_stored: bool
+) -> None:
+    bench = Slow(monkeypatch, run_s, beside=0)
+    checked = bench.validate("bad") if is_stored else bench.ask("bad")
+    assert (outcome(checked), bench.overlaps) == ("rejected", 0)
+
+
+def test_an_interruption_ends_both_overlapping_runs(monkeypatch: pytest.MonkeyPatch) -> None:
+    now_s, codes = [0.0], [0, 1]
+    is_running, has_ended = threading.Event(), threading.Event()
+
+    def check(_content: bytes, _limit_s: float, is_cancelled: Callable[[], bool]) -> Finished:
+        if threading.current_thread() is not threading.main_thread():
+            is_running.set()
+            eventually("the second run is cancelled", is_cancelled)
+            has_ended.set()
+            return Finished(None, "was cancelled")
+        now_s[0] += 0.7
+        if codes:
+            return Finished(codes.pop(0), "failed")
+        assert is_running.wait(30)
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(validation, "monotonic", lambda: now_s[0])
+    judge = Judge(Renderer("app/", "json"), check)
+    judge.validate(items_of("first", "", {}))
+    with pytest.raises(KeyboardInterrupt):
+        judge.answer(items_of("second", "", {}))
+    assert has_ended.is_set()
 
 
 class Hanging(Bench):
