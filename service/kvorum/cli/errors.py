@@ -237,7 +237,7 @@ def endpoint_failure(where: str, reason: str, cause: Cause) -> str:
     """Describe one of a ``ClientError``'s reasons as a sentence about the endpoint ``where``."""
     if cause is Cause.BUSY:
         return f"{where} is temporarily unavailable: {reason}"
-    if cause in (Cause.OTHER, Cause.OTHER_PROTOCOL):
+    if cause in (Cause.OTHER, Cause.OTHER_PROTOCOL, Cause.WRONG_CERTIFICATE):
         return f"request to {where} failed: {reason}"
     return f"{where} {reason}"
 

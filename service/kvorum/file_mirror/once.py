@@ -15,6 +15,8 @@ from kvorum.file_mirror.reloading import reload
 from kvorum.util.reporting import ToolError
 from kvorum.util.text import printable
 
+_WRONG_ENDPOINT = frozenset((Cause.OTHER_PROTOCOL, Cause.UNKNOWN_CA, Cause.WRONG_CERTIFICATE))
+
 _log = logging.getLogger("kvorum.mirror")
 
 
@@ -45,7 +47,7 @@ def _is_outage(error: ClientError) -> bool:
     if isinstance(error, UnexpectedAnswer):
         return error.status is not None and error.status >= HTTPStatus.INTERNAL_SERVER_ERROR
     causes = set(causes_of(error).values())
-    are_all_wrong = causes and causes <= {Cause.OTHER_PROTOCOL, Cause.UNKNOWN_CA}
+    are_all_wrong = causes and causes <= _WRONG_ENDPOINT
     return not (are_all_wrong or is_mistake(error))
 
 

@@ -56,8 +56,12 @@ _USER_AGENT = ("user-agent", "kvorum-client")
 NO_REST_PORT = "this port does not speak plain HTTP: use the node's REST_ADDRESS"
 
 UNKNOWN_CA = "cannot be reached: its certificate is signed by an unknown CA"
+_NEEDS_CERTIFICATE = (
+    "this port requires a client certificate: use the node's REST_ADDRESS, or give the client one"
+)
 _REJECTED = "the node rejected the client certificate"
 _CERTIFICATE_ERRORS = (
+    ("alert certificate required", _NEEDS_CERTIFICATE),
     ("unsupported certificate", f"{_REJECTED}: it is not valid for client authentication"),
     ("alert unknown ca", f"{_REJECTED}: it is signed by a CA that the node does not trust"),
     ("alert certificate expired", f"{_REJECTED}: it has expired"),
@@ -69,6 +73,7 @@ _CERTIFICATE_ERRORS = (
 """Fragments of OpenSSL's certificate errors, each with the message to report instead."""
 
 _NO_TLS = re.compile("WRONG_VERSION_NUMBER|RECORD_LAYER_FAILURE")  # The second is OpenSSL 3.2+.
+_OTHER_HOST = re.compile("(Hostname|IP address) mismatch")
 
 
 def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = False) -> NoResponse:
@@ -78,7 +83,7 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
         message = "timed out"
     for fragment, reason in _CERTIFICATE_ERRORS:  # No request is read before the handshake.
         if fragment in message:
-            cause = Cause.UNKNOWN_CA if reason is UNKNOWN_CA else Cause.OTHER
+            cause = Cause.UNKNOWN_CA if reason is UNKNOWN_CA else Cause.WRONG_CERTIFICATE
             text = reason + _missing_ca_file() if cause is Cause.UNKNOWN_CA else reason
             return NoResponse(text, was_sent=False, no_server=True, is_permanent=True, cause=cause)
     if was_sent:
@@ -89,6 +94,8 @@ def connection_failure(error: Exception, *, was_sent: bool, no_server: bool = Fa
         return NoResponse(reason, was_sent=False, no_server=True, is_permanent=True, cause=cause)
     reason, is_permanent = f"cannot be reached: {message}", "certificate verify failed" in message
     cause = Cause.OTHER if is_permanent else Cause.UNREACHABLE
+    if _OTHER_HOST.search(message):
+        cause = Cause.WRONG_CERTIFICATE
     return NoResponse(
         reason, was_sent=False, no_server=no_server, is_permanent=is_permanent, cause=cause
     )

@@ -397,6 +397,7 @@ class Cause(Enum):
 
     UNREACHABLE = "no connection was established"
     UNKNOWN_CA = "its certificate is signed by an unknown CA"
+    WRONG_CERTIFICATE = "its certificate is not for this use, or it has rejected the client's"
     OTHER_PROTOCOL = "the port has responded in another protocol"
     BUSY = "it returned 429 or 503"
     OTHER = "any other failure"

@@ -3,10 +3,11 @@
 import json
 import re
 import shlex
+import ssl
 import sys
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from socketserver import BaseRequestHandler, TCPServer
 from threading import Thread
@@ -17,6 +18,7 @@ import pytest
 from kvorum.client import Client
 from kvorum.schemas.instances import GroupKind, InstanceState, MirrorGroup
 from tests.support.cli.command_line import CommandLine, ended
+from tests.support.net.certificates import Authority
 from tests.support.processes.nodes import NodeProcess
 from tests.support.wait import eventually
 
@@ -247,6 +249,44 @@ def test_once_fails_for_a_port_of_another_service(
         finally:
             server.shutdown()
     assert (code == 0) == is_outage, printed
+
+
+@pytest.mark.parametrize(
+    ("fault", "expected_code", "text"),
+    [
+        ("peer port", 5, "requires a client certificate"),
+        ("other host", 5, "mismatch"),
+        ("expired", 0, "has expired"),
+    ],
+)
+def test_once_fails_for_a_certificate_of_another_service(
+    tmp_path: Path, fault: str, expected_code: int, text: str
+) -> None:
+    authority = Authority(tmp_path)
+    hosts = ["other"] if fault == "other host" else ["127.0.0.1"]
+    pair = authority.node(hosts=hosts, days=-0.001 if fault == "expired" else 1)
+    context = ssl.create_default_context(ssl.Purpose.CLIENT_AUTH, cafile=authority.ca)
+    context.load_cert_chain(pair.certificate, pair.key)
+    context.verify_mode = ssl.CERT_REQUIRED
+
+    class Handler(BaseRequestHandler):
+        def handle(self) -> None:
+            with suppress(ssl.SSLError):
+                context.wrap_socket(self.request.dup(), server_side=True).close()
+            with suppress(ConnectionError):  # Closing first could reset the alert.
+                while self.request.recv(1 << 16):
+                    pass
+
+    (file := tmp_path / "app.json").write_text("{}")
+    with TCPServer(("127.0.0.1", 0), Handler) as server:
+        Thread(target=server.serve_forever, args=(0.01,)).start()
+        try:
+            kvorum = CommandLine(f"https://127.0.0.1:{server.server_address[1]}")
+            words = "mirror", "a/", str(file), "--once", "--cacert", str(authority.ca)
+            printed, code = kvorum.shown(*words)
+        finally:
+            server.shutdown()
+    assert (code, text in printed) == (expected_code, True), printed
 
 
 def test_a_watch_names_the_changeset_that_a_revision_continues(site: Site) -> None:
