@@ -1,6 +1,7 @@
 """The event trace and fault counters of a simulation."""
 
 import logging
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -10,6 +11,8 @@ from kvorum.telemetry.logs import extra_fields
 from tests.simulator.virtual_time import present_gate
 
 _LINE_MAX = 1000
+_TICKET = re.compile(r"[0-9a-f]{32}(?= n\d)")
+"""The secret in an instance's ticket, which is the one thing that the seed does not determine."""
 
 type WriteLine = Callable[[str], None]
 
@@ -32,6 +35,7 @@ class Trace:
         if self.is_on and self._write is not None:
             now_s = self._clock.monotonic_s() - self._start_s
             line = f"{now_s:11.6f} {who:<8} {what} {' '.join(map(str, facts))}".rstrip()
+            line = _TICKET.sub("secret", line)
             self._write(line if len(line) <= _LINE_MAX else line[:_LINE_MAX] + "…")
 
     def fault(self, kind: str, who: str, *facts: object) -> None:

@@ -27,7 +27,7 @@ from kvorum.schemas.instances import Hello, Progress, Ticket
 from kvorum.schemas.verdicts import VERDICT, record_folder
 from tests.simulator.history import WrongAnswer
 from tests.simulator.oracle import Oracle
-from tests.simulator.sim_clients import Machine
+from tests.simulator.sim_clients import Machine, Process
 from tests.simulator.workloads.base import Workload
 
 _PREFIX = "checked/"
@@ -61,6 +61,14 @@ class _Session:
         self.is_over = False
         self._loop = asyncio.get_running_loop()
         self._context = copy_context()
+
+    async def next_question(self) -> tuple[Question, int]:
+        while True:
+            event, revision = await self.events.get()
+            if isinstance(event, Question):
+                return event, revision
+            self.ticket = event.ticket
+            self.opened.set()
 
     async def serve(self, service: KvService) -> None:
         """Hold the stream on a node, and pass each event on with that node's revision."""
@@ -98,8 +106,9 @@ class CheckedWrites(Workload):
         prefix = "checked-last/"
         session, machines = _Session(prefix, "v1"), self.cluster.machines
         home = next(machine for machine in machines if machine.node is not None)
+        assert home.node is not None
         self._open(session, home)
-        answering = asyncio.ensure_future(self._answer_all(session, home, is_reliable=True))
+        answering = asyncio.ensure_future(self._answer_at_once(session, home.node))
         await session.opened.wait()
         for node in self.cluster.running:
             value = b'%s %s"' % (_TYPO, self.new_id().encode())
@@ -146,13 +155,16 @@ class CheckedWrites(Workload):
                 await self._answer_all(session, machine, is_reliable=prefix != _PREFIX)
         session.is_over = True
 
+    async def _answer_at_once(self, session: _Session, holder: Process) -> None:
+        """Answer without the clients' line, on which some requests arrive late."""
+        while True:
+            event, revision = await session.next_question()
+            answer = Answer(session.ticket, event.number, self._judge(session, event, revision))
+            holder.gate.call_soon(holder.service.mirrors.answer, answer)
+
     async def _answer_all(self, session: _Session, home: Machine, *, is_reliable: bool) -> None:
         while True:
-            event, revision = await session.events.get()
-            if isinstance(event, Ticket):
-                session.ticket = event.ticket
-                session.opened.set()
-                continue
+            event, revision = await session.next_question()
             accident = 1.0 if is_reliable else self.random.random()
             machine = home if is_reliable or self.random.random() < 0.7 else self.machine()
             if accident < 0.03:

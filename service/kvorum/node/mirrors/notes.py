@@ -153,7 +153,7 @@ type Note = (
     | Collected
 )
 
-_encode: Final = msgspec.msgpack.Encoder().encode
+_encode: Final = msgspec.msgpack.Encoder(order="deterministic").encode
 _decode: Final = msgspec.msgpack.Decoder(Note).decode
 
 
