@@ -53,13 +53,13 @@ def parse_check(value: bytes) -> CheckMode:
 def combine_repeated(headers: Iterable[tuple[bytes, bytes]]) -> list[tuple[bytes, bytes]]:
     """Join the lines of each list-valued header with commas (RFC 9110 §5.3).
 
-    Different Idempotency-Key lines are joined too, and the space makes the key invalid.
+    Different lines of Idempotency-Key or X-Kvorum-Check are joined too, which makes them invalid.
     """
     others, lists = [], dict[bytes, list[bytes]]()
     for name, value in headers:
         if name in _LIST_HEADERS:
             lists.setdefault(name, []).extend(filter(None, (value,)))
-        elif name == b"idempotency-key":
+        elif name in (b"idempotency-key", CHECK):
             if value.strip() not in lists.setdefault(name, []):
                 lists[name].append(value.strip())
         else:

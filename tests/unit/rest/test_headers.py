@@ -12,6 +12,7 @@ from kvorum.rest.headers import (
     check_encoding,
     check_json_type,
     combine_repeated,
+    parse_check,
     parse_content_length,
     parse_idempotency_key,
     parse_media_type,
@@ -94,6 +95,12 @@ def test_an_idempotency_key_is_quoted_or_bare(field: bytes, request_id: str) -> 
 def test_other_idempotency_keys_are_rejected(field: bytes) -> None:
     with pytest.raises(InvalidRequest, match="Idempotency-Key"):
         parse_idempotency_key(field)
+
+
+def test_two_check_modes_must_agree() -> None:
+    assert parse_check(combined(b"x-kvorum-check", [b"skip", b"skip"])) == "skip"
+    with pytest.raises(InvalidRequest, match="must be skip or wait"):
+        parse_check(combined(b"x-kvorum-check", [b"wait", b"skip"]))
 
 
 def test_two_idempotency_keys_must_agree() -> None:
