@@ -102,8 +102,9 @@ class Question(Struct, frozen=True, rename="camel"):
 
     For each stream, an instance keeps keys of its own, apart from those that its watch delivers.
     ``stored`` updates them, or replaces them if ``is_whole``. It applies even to a question that
-    the instance drops. Each step is one write, and builds on the steps before it. No step outlasts
-    the question. A question without steps only tests whether the instance still answers.
+    the instance drops. Each step is one write, and builds on the earlier steps that the instance
+    has not refused. No step outlasts the question. A question without steps only tests whether the
+    instance still answers.
     """
 
     number: int
@@ -125,8 +126,8 @@ class StepResult(Struct, frozen=True, omit_defaults=True):
 class Answer(Struct, frozen=True, rename="camel"):
     """The results of a question's first steps, or None to say that the check has started.
 
-    They end after a refusal, or once ``QUICK_S`` has been spent, and the node then asks about the
-    other steps again. They are empty if the instance has dropped the question.
+    They end once ``QUICK_S`` has been spent, and the node then asks about the other steps again.
+    They are empty if the instance has dropped the question.
     """
 
     ticket: Annotated[str, Meta(max_length=400)]

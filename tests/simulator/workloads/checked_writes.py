@@ -202,7 +202,7 @@ class CheckedWrites(Workload):
             for edit in step:
                 self._said.setdefault(edit.value or b"", set()).add(results[-1].state)
             if results[-1].state is CheckState.REFUSED:
-                break
+                keys = before
         return results
 
     # --- Writers ---

@@ -71,15 +71,15 @@ class FakeInstance:
             await asyncio.sleep(self.check_s)
         results = []
         for step in question.steps:
-            was_valid, keys = not self.validate(keys), edited(keys, step)
+            before, keys = keys, edited(keys, step)
             problems = self.validate(keys)
             if problems is None:
                 results.append(StepResult(CheckState.UNCHECKED))
             elif not problems:
                 results.append(StepResult(CheckState.ACCEPTED))
-            elif was_valid:
+            elif not self.validate(before):
                 results.append(StepResult(CheckState.REFUSED, problems))
-                break
+                keys = before
             else:
                 results.append(StepResult(CheckState.INVALID, problems))
         if self.lost_answers:

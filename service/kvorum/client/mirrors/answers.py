@@ -53,7 +53,7 @@ class Answers:
         return self._empty.check_s > SLOW_S or edit_count > _QUICK_EDITS_MAX
 
     def results(self, question: Question) -> list[StepResult]:
-        """Validate the steps in order, until one is refused or ``QUICK_S`` has been spent."""
+        """Validate the steps in order, until ``QUICK_S`` has been spent."""
         self.failure = ""
         deadline_s = lease_clock() + QUICK_S
         results: list[StepResult] = []
@@ -65,10 +65,11 @@ class Answers:
             if isinstance(after, Invalid) and before is None:
                 before = self._validate(earlier)
             results.append(_step_result(before, after, changes))
-            if results[-1].state is CheckState.REFUSED or lease_clock() >= deadline_s:
+            if lease_clock() >= deadline_s:
                 break
-            earlier |= changes
-            before = after
+            if results[-1].state is not CheckState.REFUSED:
+                earlier |= changes
+                before = after
         return results
 
     def _validate(self, changes: Changes) -> Result[Any]:

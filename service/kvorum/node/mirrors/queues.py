@@ -24,7 +24,7 @@ from kvorum.node.mirrors.edits import TooManyEdits, edits_of, is_blind
 from kvorum.node.mirrors.records import parts_of_record
 from kvorum.node.mirrors.results import Said
 from kvorum.node.waiters import Waiter, complete, observe
-from kvorum.schemas.checks import CHECK_BYTES_MAX, CheckState, Edit
+from kvorum.schemas.checks import CHECK_BYTES_MAX, CheckState, Edit, StepResult
 
 GROUP_MAX: Final = 64
 GROUP_BYTES_MAX: Final = 1 << 20
@@ -76,23 +76,50 @@ class _Round:
         for record, steps in self.steps.items():
             if not steps[position]:
                 answers[record] = None
-            elif (answer := self.questions[record].answer).done():
-                answered = answer.result()
-                if position < len(answered.results):
-                    answers[record] = Said(answered.results[position], answered.host)
+            elif position < len(results := self._results_of(record)):
+                host = self.questions[record].answer.result().host
+                answers[record] = Said(results[position], host)
         return answers
 
-    def count_decided(self, size: int) -> int:
-        """Return how many writes the answers cover. Those after a refusal were built on it."""
-        count = size
-        for question in self.questions.values():
-            results = question.answer.result().results if question.answer.done() else []
-            states = [result.state for result in results]
-            if CheckState.REFUSED in states:
-                count = min(count, states.index(CheckState.REFUSED) + 1)
-            elif states:
-                count = min(count, len(states))
-        return count
+    def decided(self, group: list[HeldWrite]) -> list[Answers]:
+        """Return the answers for the first writes of the group. The others must be asked again.
+
+        An instance builds each step on those that it has not refused itself. So once a write is
+        refused, only the records that have refused it too, or that it leaves alone, are up to date.
+        A record that has not answered is then no longer awaited, so it counts as outdated too.
+        """
+        counts = {record: len(self._results_of(record)) for record in self.questions}
+        outdated: set[str] = set()
+        decided: list[Answers] = []
+        for position, write in enumerate(group):
+            concerned = {record for record in counts if self.steps[record][position]}
+            unusable = {
+                each for each in concerned if each in outdated or 0 < counts[each] <= position
+            }
+            given = self.answers_for(position).items()
+            answers = {record: said for record, said in given if record not in unusable}
+            refusing = _refusing(answers)
+            if unusable and not refusing:
+                break
+            decided.append(answers)
+            if refusing and write.is_over:  # It may have been stored before this answer came.
+                break
+            if refusing:
+                outdated |= concerned - refusing
+                outdated.update(record for record, count in counts.items() if not count)
+        return decided
+
+    def _results_of(self, record: str) -> list[StepResult]:
+        answer = self.questions[record].answer
+        return answer.result().results if answer.done() else []
+
+
+def _refusing(answers: Answers) -> set[str]:
+    return {
+        record
+        for record, said in answers.items()
+        if said is not None and said.result.state is CheckState.REFUSED
+    }
 
 
 class _Queue:
@@ -184,8 +211,8 @@ class _Queue:
             self._asked_s, self._asking_since_s, self._arrival = self._time_asking_s(), None, None
             for question in round_.questions.values():
                 question.finish()
-        for position in range(round_.count_decided(len(group))):
-            self._proceed(group[position], round_.answers_for(position))
+        for write, answers in zip(group, round_.decided(group), strict=False):
+            self._proceed(write, answers)
 
     async def _start(self, round_: _Round) -> None:
         prefixes = sorted(set(self._prefixes.values()))
@@ -200,18 +227,17 @@ class _Queue:
                 round_.questions[record] = self._asker.ask(record, own, timeout_s)
 
     def _is_decided(self, round_: _Round) -> bool:
-        """Return whether further answers cannot matter to any write of the group."""
-        first = round_.answers_for(0).values()
-        is_refused = any(said and said.result.state is CheckState.REFUSED for said in first)
+        """Return whether the first write of the group is refused, or none is waiting any more."""
+        is_refused = bool(_refusing(round_.answers_for(0)))
         return is_refused or all(write.is_over or write.has_left() for write in self._group)
 
     def _release_due(self, round_: _Round) -> None:
         """Let the writes whose time is over proceed, with the answers that there are."""
         asked_s = self._time_asking_s()
-        decided = round_.count_decided(len(self._group))
-        for position, write in enumerate((*self._group, *self._waiting)):
-            if write.due_s <= asked_s:
-                self._proceed(write, round_.answers_for(position) if position < decided else {})
+        due = [write for write in (*self._group, *self._waiting) if write.due_s <= asked_s]
+        decided = dict(zip(self._group, round_.decided(self._group), strict=False)) if due else {}
+        for write in due:
+            self._proceed(write, decided.get(write, {}))
 
     def _time_asking_s(self) -> float:
         since_s = self._asking_since_s

@@ -207,7 +207,35 @@ async def test_concurrent_writes_are_grouped_and_checked_on_top_of_each_other():
         writes += [shop.start_put(f"s/n{number}", b"1") for number in range(60)]
         states = [(await report_of(write)).state for write in writes]
         assert states == [ACCEPTED, REFUSED, ACCEPTED, REFUSED, *[ACCEPTED] * 60]
-        assert len(instance.questions) == 4
+        assert len(instance.questions) == 2
+
+
+@in_virtual_time
+async def test_no_typo_of_a_burst_runs_out_of_time_behind_the_others():
+    async with (
+        shop_of() as shop,
+        instance_at(shop.holder, release="v1") as quick,
+        instance_at(shop.holder, release="v2") as slow,
+    ):
+        quick.check_s, slow.check_s = 0.05, 0.06
+        values = [TYPO] * 100 + [TYPO, b"6"] * 50
+        writes = [shop.start_put("s/rate", value) for value in values]
+        states = [(await report_of(write)).state for write in writes]
+        assert states == [REFUSED if value == TYPO else ACCEPTED for value in values]
+
+
+@in_virtual_time
+async def test_a_release_is_asked_again_about_what_it_has_built_on_a_refused_write():
+    async with (
+        shop_of() as shop,
+        instance_at(shop.holder, release="v1") as strict,
+        instance_at(shop.holder, release="v2"),
+    ):
+        strict.validate = lambda keys: [Remark("s/high", "is 13")] * (keys.get("s/high") == b"13")
+        values = [("s/high", b"10"), ("s/high", b"13"), ("s/low", b"12"), ("s/low", b"9")]
+        writes = [shop.start_put(key, value) for key, value in values]
+        states = [(await report_of(write)).state for write in writes]
+        assert states == [ACCEPTED, REFUSED, REFUSED, ACCEPTED]
 
 
 @in_virtual_time

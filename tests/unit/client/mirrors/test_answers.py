@@ -59,11 +59,11 @@ class Instance:
 pytestmark = pytest.mark.usefixtures("virtual_clock")
 
 
-def test_steps_build_on_each_other_and_end_at_a_refusal() -> None:
+def test_steps_build_on_those_before_them_that_are_not_refused() -> None:
     instance = Instance(edits(low=1, high=9))
-    steps = edits(low=5), edits(high=4), edits(low=0)
-    assert instance.states(*steps) == ["accepted", "refused"]
-    assert instance.validations == 2
+    steps = edits(low=5), edits(high=4), edits(high=3), edits(low=8)
+    assert instance.states(*steps) == ["accepted", "refused", "refused", "accepted"]
+    assert instance.validations == 4
     assert instance.states(edits(high=4)) == ["accepted"]  # No step outlasts its question.
     assert instance.states(edits(high=None)) == ["refused"]
 
