@@ -5,6 +5,7 @@ from typing import Annotated
 
 from litestar import Controller, get, post
 from msgspec import UNSET, UnsetType
+from msgspec.structs import replace
 
 from kvorum.errors import InvalidRequest
 from kvorum.mvcc.types import Record
@@ -155,7 +156,7 @@ class ChangesetController(Controller):
         except RevertTooLarge as error:
             raise RequestFailed(FULL, str(error), cursor=_cursor(error.listing)) from error
         items = [_item(item, (preview or 0) if values else None) for item in page.items]
-        return _response(kv, request_id, page, items)
+        return replace(_response(kv, request_id, page, items), check=page.check or UNSET)
 
     @post(
         "/revert",
@@ -236,7 +237,6 @@ def _response(
         revision=kv.revision if outcome is None else outcome.revision,
         cursor=_cursor(page.rest),
         revert_cursor=_cursor(page.confirmation),
-        check=page.check or UNSET,
     )
 
 
