@@ -254,8 +254,8 @@ class CheckedWrites(Workload):
         tested, key = self.random.sample(_KEYS, 2)
         then, orelse = self._value(), self._value()
         exists = Compare(tested, Field.VERSION, Relation.GREATER, 0)
-        branches = [PutOp(key, then), DeleteOp(tested)], [PutOp(key, orelse)]
-        await self._write(lambda kv, id_: kv.write(id_, [exists], *branches), (then, orelse))
+        first, second = (PutOp(key, then), DeleteOp(tested)), (PutOp(key, orelse),)
+        await self._write(lambda kv, id_: kv.write(id_, [exists], first, second), (then, orelse))
 
     async def _increment(self) -> None:
         await self._write(lambda service, id_: service.increment(id_, _COUNTER, 1))

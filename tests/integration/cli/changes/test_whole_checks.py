@@ -13,7 +13,7 @@ from kvorum.cli.stdio import Exit
 from kvorum.client.errors import UnexpectedAnswer
 from kvorum.client.tool_client import ToolClient
 from kvorum.schemas.conventions import DEPLOY_BASES
-from tests.support.cli.command_line import TIMEOUT_S, CommandLine
+from tests.support.cli.command_line import CommandLine
 from tests.support.cli.team import Team, Values
 from tests.support.processes.nodes import NodeProcess
 from tests.support.processes.ports import free_port
