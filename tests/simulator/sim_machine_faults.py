@@ -70,6 +70,7 @@ class ProcessFaults(_MachineFaults):
         async def end() -> None:
             member.auth.internal.readiness.announce_stop()
             member.kv.hub.close()
+            member.kv.mirrors.instances.stop()
             await member.hand_over()
             await asyncio.sleep(requests_end_s)
             member.fail_pending_requests()

@@ -125,10 +125,14 @@ class Node:
         return self.transport.etcd_address_of(member) or self.member.machine.etcd_address_of(member)
 
     def announce_stop(self) -> None:
-        """Report not ready, and cancel all watches with the revision at which to resume."""
+        """Report not ready, and end all watches and instances' streams, which resume elsewhere.
+
+        An instance that stayed until the end would get questions that it can no longer answer.
+        """
         self.service.readiness.announce_stop()
         self.transport.set_ready(False)
         self.member.kv.hub.close()
+        self.member.kv.mirrors.instances.stop()
 
     async def report_readiness(self) -> None:
         """Keep the gRPC health status up to date until cancelled.
