@@ -3,6 +3,7 @@
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from kvorum.bulk.caller import caller_of, end_of_prefix, readable_spans
 from kvorum.bulk.key_changes import KeyChange
 from kvorum.bulk.planning.revert_limits import RevertLimits
 from kvorum.bulk.writing.journal import current_revision
@@ -84,7 +85,10 @@ def run_del(client: ToolClient, arguments: DeleteArguments, console: Console) ->
         return code
     deletion = _RangeDeletion(selected, arguments, console)
     with deletion.running():
-        first = deletion.delete(client, arguments.request_id)
+        warn = ConsoleReporter(console, as_json=deletion.as_json).warning
+        deletions = _deletions(_keys_of_several_requests(client, selected))
+        with checked_whole(client, deletions, warn, prefix=selected.prefix or ""):
+            first = deletion.delete(client, arguments.request_id)
         # After `more`, a later request has changed something.
         replayed = note_replay(arguments, console, is_replay=first.replayed and not first.more)
         deletion.print_result(arguments.output, replayed=replayed)
@@ -215,6 +219,18 @@ def _stored_keys(client: ToolClient, keys: Sequence[str]) -> dict[str, KeyValue]
 
 
 # --- A range ---------------------------------------------------------------------------------
+
+
+def _keys_of_several_requests(client: ToolClient, selected: _Range) -> Iterator[str]:
+    """Yield the keys of a readable range, unless one request deletes it, which the node checks."""
+    prefix, start, end = selected
+    if me := caller_of(client):
+        first, after = prefix or start or "", end or end_of_prefix(prefix or "")
+        if not any(low <= first and after <= high for low, high in readable_spans(me)):
+            return
+    if client.count(prefix=prefix, start=start, end=end) > DELETED_AT_ONCE:
+        for item in client.range(prefix=prefix, start=start, end=end, keys_only=True):
+            yield item.key
 
 
 class _RangeDeletion(MultiWrite):

@@ -8,6 +8,7 @@ from dataclasses import dataclass, replace
 
 import pytest
 
+from kvorum.cli.keys import deleting
 from kvorum.client import Client, Mirror, txn
 from tests.support.cli.command_line import CommandLine, Ran
 from tests.support.processes.nodes import NodeProcess
@@ -113,6 +114,15 @@ def test_several_keys_are_deleted_if_the_result_is_valid(shop: Shop) -> None:
     shop.run("del @high", code=1)
     assert IN_FORCE in shop.run("del @high @low").err
     assert shop.mirror.current == replace(BEFORE, low=0, high=0)
+
+
+def test_a_range_of_several_requests_is_checked_as_a_whole(
+    shop: Shop, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(deleting, "DELETED_AT_ONCE", 1)
+    shop.run("put @a 1")
+    assert "Nothing was written" in shop.run("del --prefix @", code=1).err
+    assert shop.stored() == LIVE | {"a": 1}
 
 
 @pytest.mark.parametrize("command", ["revert {repair}", "rollback --prefix @ --to {typo}"])
