@@ -386,7 +386,6 @@ MEANINGS: dict[str, Check] = {
     "checkRoom body.cursor": as_if_omitted,
     "checkRoom body.transactions.contentType": as_if_omitted,
     "*[Rr]evert* query.cursor": as_if_omitted,
-    "takeBackChangeset query.cursor": as_if_omitted,
     "list* query.after": as_if_omitted,
     "watchKeys header.Last-Event-ID": as_if_omitted,
     # Others.
