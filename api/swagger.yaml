@@ -2498,8 +2498,9 @@ paths:
       - mirrors
       summary: List the applications' stored verdicts on their settings
       description: Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may
-        read the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached
-        it. One instance gives it for all, so prefer `GET /mirrors`.
+        read the keys. With other access to a prefix, you get its verdicts without their names. A verdict
+        covers your write once `isCurrent` is true or `revision` has reached it. One instance gives it
+        for all, so prefer `GET /mirrors`.
       operationId: listVerdicts
       parameters:
       - name: key

@@ -134,7 +134,7 @@ class RecordName(NamedTuple):
 def release_name(application: str, release: str) -> str:
     """Name a release of an application for people."""
     if release != FILE_RELEASE:
-        return printable(f"{application} {release}")
+        return printable(f"{application} {release}".rstrip())
     has_user = application != FILE_APPLICATION
     return printable(f"kvorum mirror of {application}") if has_user else "kvorum mirror"
 

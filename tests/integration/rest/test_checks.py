@@ -1,6 +1,8 @@
 """Checks and instances through REST: responses, permissions and the audit log."""
 
 import asyncio
+import json
+import re
 from contextlib import asynccontextmanager
 
 import pytest
@@ -17,7 +19,7 @@ from kvorum.mvcc.types import prefix_range
 from kvorum.node.api import Caller
 from kvorum.node.mirrors import instances
 from kvorum.schemas.verdicts import record_folder
-from tests.support.node.instances import instance_at
+from tests.support.node.instances import instance_at, record_of
 from tests.support.rest.routes import assert_documented
 from tests.support.rest.secured_api import api_of
 from tests.support.virtual_time import in_virtual_time
@@ -113,6 +115,18 @@ async def test_a_writer_learns_only_what_it_may_read():
             ops.json["detail"]
             == "an application rejects this change: open/a is not a valid integer"
         )
+
+
+@in_virtual_time
+async def test_a_writer_that_may_not_read_learns_only_whether_a_verdict_accepts():
+    async with shop() as (api, _):
+        problems = [{"key": "s/rate", "text": "rate is too high"}]
+        stored = {"revision": 1, "keyCount": 1, "validRevision": 1, "warnings": [], "user": "web"}
+        await api.put(f"{record_of()}@Settings/", stored | {"problems": problems})
+        [verdict] = (await api.send("GET /verdicts?key=s/rate", user="blind")).json["verdicts"]
+        assert (verdict["application"], verdict["isAccepted"]) == ("an application", False)
+        assert not re.search("shop|v1|Settings|web|too high", json.dumps(verdict))
+        assert (await api.send("GET /verdicts", user="stranger")).json["verdicts"] == []
 
 
 @in_virtual_time

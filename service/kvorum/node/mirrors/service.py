@@ -61,8 +61,10 @@ class MirrorService:
             self._check_age()
         else:
             await self._catch_up()
-        machine, may_read = self._context.machine, self._permissions.may_read
-        verdicts = await find_verdicts(machine, keys, may_read, is_connected)
+        permissions = self._permissions
+        verdicts = await find_verdicts(
+            self._context.machine, keys, permissions.may_read, is_connected, permissions.allows_some
+        )
         self._context.restrictions.check()
         return verdicts
 

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.mvcc.types import KeyRange, Record, prefix_range, single_key
 from kvorum.node.mirrors.recent_changesets import RecentChangesets, find_changesets
+from kvorum.node.mirrors.records import HIDDEN_NAME, follower_id
 from kvorum.schemas.verdicts import (
     COPY,
     RECORDS,
@@ -54,17 +55,32 @@ async def find_verdicts(
     keys: KeyRange,
     may_read: Callable[[KeyRange], bool],
     is_connected: Callable[[str], bool | None] = lambda _: False,
+    allows_some: Callable[[KeyRange], bool] = lambda _: False,
 ) -> list[Verdict]:
     """Return the verdicts on the prefixes that overlap ``keys``. Each prefix is scanned once.
 
-    ``is_connected`` gets the key of a verdict.
+    ``is_connected`` gets the key of a verdict. A caller that may read neither the prefix nor
+    ``keys``, but has some access to the prefix, gets a verdict without its names.
     """
-    found = [each async for each in _stored_verdicts(machine, keys, may_read)]
-    verdicts = await _reports(machine, [(name, stored) for _, name, stored in found], may_read)
-    return [
-        replace(verdict, is_connected=is_connected(key.decode(errors="replace")))
-        for (key, _, _), verdict in zip(found, verdicts, strict=True)
-    ]
+    may_read_keys = may_read(keys)
+
+    def is_visible(settings: KeyRange) -> bool:
+        return may_read_keys or may_read(settings) or allows_some(settings)
+
+    found = [each async for each in _stored_verdicts(machine, keys, is_visible)]
+    reports = await _reports(machine, [(name, stored) for _, name, stored in found], may_read)
+    verdicts = []
+    for (key, name, _), report in zip(found, reports, strict=True):
+        record = key.decode(errors="replace")
+        verdict = replace(report, is_connected=is_connected(record))
+        is_named = may_read_keys or may_read(prefix_range(name.prefix.encode()))
+        verdicts.append(verdict if is_named else _without_names(verdict, record))
+    return verdicts
+
+
+def _without_names(verdict: Verdict, record: str) -> Verdict:
+    """Hide who has given a verdict. An opaque type still tells the records apart."""
+    return replace(verdict, application=HIDDEN_NAME, release="", type=follower_id(record), user="")
 
 
 async def _reports(
@@ -96,14 +112,14 @@ async def _reports(
 
 
 async def _stored_verdicts(
-    machine: StateMachine, keys: KeyRange, may_read: Callable[[KeyRange], bool]
+    machine: StateMachine, keys: KeyRange, is_visible: Callable[[KeyRange], bool]
 ) -> AsyncIterator[tuple[bytes, RecordName, StoredVerdict]]:
     async for key, record in scan(machine, prefix_range(_RECORDS)):
         if (name := parse_verdict_key(key.decode(errors="replace"))) is None:
             continue
         settings = prefix_range(name.prefix.encode())
         overlaps = keys.start in settings or settings.start in keys
-        if not (overlaps and (may_read(settings) or may_read(keys))):
+        if not (overlaps and is_visible(settings)):
             continue
         if (stored := _decoded(record)) is not None:
             yield key, name, stored

@@ -194,7 +194,8 @@ class MirrorController(Controller):
         """List the applications' stored verdicts on their settings.
 
         Returns those whose prefix overlaps `key` or `prefix`, or else all, as far as you may read
-        the keys. A verdict covers your write once `isCurrent` is true or `revision` has reached it.
+        the keys. With other access to a prefix, you get its verdicts without their names.
+        A verdict covers your write once `isCurrent` is true or `revision` has reached it.
         One instance gives it for all, so prefer `GET /mirrors`.
         """
         keys = request.key_range(key, prefix, None, None)
