@@ -281,7 +281,7 @@ def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url
     worker(other, prefix).start(wait_s=60).stop()
     late = sync_recorder.Recorder(other._executor, record, lambda: True, lambda: 1)
     verdict = StoredVerdict(older.revision, 1, older.revision, [], [])
-    late.submit(ValidationReport(verdict, older, Version.of(older)))
+    late.submit(lambda: ValidationReport(verdict, older, Version.of(older)))
     late.stop()
     assert verdict_on(url, prefix)["revision"] >= newer.revision
 

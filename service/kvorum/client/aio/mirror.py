@@ -187,8 +187,8 @@ class MirrorWorker(Worker):
         return self._state.report
 
     async def submit_report(self) -> None:
-        if self._recorder is not None and not self.is_stopped and (report := self.report()):
-            await self._recorder.submit(report)
+        if self._recorder is not None and not self.is_stopped:
+            await self._recorder.submit(self.report)
 
     @contextmanager
     def _validating(self, revision: int) -> Iterator[None]:

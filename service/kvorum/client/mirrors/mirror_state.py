@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from copy import copy
 from datetime import timedelta
-from functools import partial
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -116,7 +116,6 @@ class MirrorState[T]:
         self.revision = 0
         self.error: TypeMismatch | None = None
         self.validated: Validated[T] | None = None
-        self.report: ValidationReport | None = None
         self.on_change: list[Callable[[T], object]] = []
         self.on_error: list[Callable[[TypeMismatch], object]] = []
         self._default = default
@@ -133,6 +132,7 @@ class MirrorState[T]:
         self._other_keys: dict[str, list[KeyValue]] = {}
         self._unchecked_cache: SavedKeys | None = None  # It needs the keys of another prefix.
         self._warned: set[Remark] = set()
+        self._report: Callable[[], ValidationReport | None] = lambda: None
 
     def current(self) -> T:
         """Return the value, or raise the reason why there is none."""
@@ -177,6 +177,11 @@ class MirrorState[T]:
     def valid_keys(self) -> SavedKeys | None:
         """The keys of ``value``. Their revision is 0 if the cluster has lost it."""
         return None if self._accepted is None else self._accepted.keys
+
+    @property
+    def report(self) -> ValidationReport | None:
+        """The report on the last validation, which is made on first use. Any thread can read it."""
+        return self._report()
 
     def fall_back(self) -> None:
         """Unless there is a value, take the cached one, or else the application's default."""
@@ -261,7 +266,7 @@ class MirrorState[T]:
             # If a date has passed or another prefix has changed, no revert of these keys helps.
             is_revertible = isinstance(result, Valid) or self._is_still_valid()
             valid_revision = self._valid_revision if is_revertible else 0
-            self.report = report_of(keys, result, self.valid_keys, valid_revision)
+            self._report = cache(partial(report_of, keys, result, self.valid_keys, valid_revision))
         self.validated = Validated(keys, result, self._accepted)
         if not is_first and self.valid_keys is not previous_keys and self.value != previous:
             callbacks += (partial(callback, self.value) for callback in self.on_change)

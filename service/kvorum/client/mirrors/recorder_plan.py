@@ -16,6 +16,9 @@ For example, A wrote the record last, and stops before the second of two changes
 In a large release, only about ``_POLLERS`` workers of each node defer. The others leave a change to
 them, and to the checks, which are frequent among so many.
 
+A copy has all keys, so writing one for every change would slow a series of changes down. A worker
+therefore pauses after each report (:func:`pause_s`), and then takes the newest.
+
 A verdict also says which copy was complete when it was written. That copy can be older than a
 worker's last valid keys: the writer may have missed them, or may crash between the parts of a large
 copy. The worker then checks the record within ``RETRY_S``.
@@ -56,6 +59,9 @@ _COPY_RENEWAL_S = 86_400  # A small part of COPY_TTL_S, and each renewal is a re
 _POLLERS = 8  # None of them defers with a probability of 0.03 %.
 _SLOT_S = 0.2  # Longer than a usual write, so that the next slot finds it done.
 _SLOT_S_MAX = 5.0  # Bounds how long a slow cluster makes the workers defer.
+_PAUSE_S_MIN = 0.1  # Shorter than any deferral, so that the last writer usually stays the writer.
+_PAUSE_S_MAX = 1.0
+_COPIED_KEYS_PER_S = 10_000
 
 
 class Stored(NamedTuple):
@@ -223,6 +229,11 @@ def next_step(state: RecorderState, outcome: Outcome, inputs: Inputs) -> Decisio
         case _:
             assert_never(outcome)
     return decision
+
+
+def pause_s(report: ValidationReport) -> float:
+    """Return how long to wait after a report before taking the next. A stop does not wait."""
+    return min(max(report.verdict.key_count / _COPIED_KEYS_PER_S, _PAUSE_S_MIN), _PAUSE_S_MAX)
 
 
 def is_outdated(revision: int, copies: list[SavedKeys]) -> bool:

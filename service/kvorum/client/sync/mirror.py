@@ -188,8 +188,8 @@ class MirrorWorker(Worker):
         return self._state.report
 
     def submit_report(self) -> None:
-        if self._recorder is not None and not self.is_stopped and (report := self.report()):
-            self._recorder.submit(report)
+        if self._recorder is not None and not self.is_stopped:
+            self._recorder.submit(self.report)
 
     @contextmanager
     def _validating(self, revision: int) -> Iterator[None]:

@@ -54,7 +54,8 @@ class Recorder:
         self._is_stopped = is_stopped
         self._background = Background()
         self._changed = threading.Event()
-        self._latest: ValidationReport | None = None
+        self._newest: Callable[[], ValidationReport | None] = lambda: None
+        self._latest: ValidationReport | None = None  # The last one that was taken from there.
         self._state = plan.RecorderState(record)
         self._logged: set[str] = set()  # The kinds of failure since the last success.
 
@@ -74,15 +75,18 @@ class Recorder:
                 self._log_failure(error)
         return copies
 
-    def submit(self, report: ValidationReport) -> None:
-        """Record a report: the first before this returns, and later ones in the background."""
-        is_first = self._latest is None
-        self._latest = report
-        if is_first:
+    def submit(self, newest: Callable[[], ValidationReport | None]) -> None:
+        """Record the newest report: the first before this returns, later ones in the background.
+
+        ``newest`` is called only when a report is needed, because making one hashes all keys.
+        """
+        self._newest = newest
+        if self._latest is not None:
+            self._changed.set()
+        elif (report := newest()) is not None:
+            self._latest = report
             self._proceed(plan.Woken(), lease_clock() + FLUSH_S)
             self._background.start(self._work, f"kvorum: the record of {self._record.name}")
-        else:
-            self._changed.set()
 
     def record_once(self, report: ValidationReport) -> None:
         """Record a report before this returns, within the client's timeout, and start nothing."""
@@ -106,7 +110,10 @@ class Recorder:
             self._changed.clear()
             if self._has_stopped():
                 return
+            report = self._latest = self._newest()
+            assert report is not None, "a mirror that has had a report keeps one"
             self._proceed(plan.Woken(), math.inf)
+            self._background.pause(plan.pause_s(report))
 
     def _proceed(self, outcome: plan.Outcome, deadline_s: float) -> None:
         """Carry out steps until there is nothing to do. Without a deadline, a stop ends that."""
