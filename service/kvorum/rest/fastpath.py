@@ -74,7 +74,7 @@ from kvorum.rest.headers import (
     parse_label,
     parse_media_type,
 )
-from kvorum.rest.joined import CallGroup, parse_joined
+from kvorum.rest.joined import CallGroup, JoinedCall, parse_joined
 from kvorum.rest.json_body import EMPTY_BODIES, decode_body
 from kvorum.rest.key_columns import SHORT_PAGE_KEYS, columns_response, wants_columns
 from kvorum.rest.keys import (
@@ -604,10 +604,11 @@ class _Write(FastRequest):
         command = command_for(self.request_id, self._write)
         kv.submit(command, self, may_repeat=self._is_retryable, label=self._label)
 
-    def waits_for_check(self, kv: KvService) -> bool:
+    def records_to_ask(self, kv: KvService) -> tuple[str, ...] | None:
+        """Return the records whose check this write waits for, or None if it may wait long."""
         if self._check_mode == "skip" or not kv.is_followed(self._write.key):
-            return False
-        return self._check_mode is not None or kv.waits_for_check(command_for("", self._write))
+            return ()
+        return None if self._check_mode else kv.records_to_ask(command_for("", self._write))
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
@@ -939,19 +940,20 @@ class FastPath:
         self._start(request, kv, connection, head, data)
         return True
 
-    def take_joined(self, data: bytes, call: Connection, kv: KvService | None) -> bool:
+    def take_joined(self, data: bytes, call: JoinedCall, kv: KvService | None) -> bool:
         """Start a joined call, or return False to decline it. ``kv`` skips its admission.
 
         It must be small and about one key. A write must have a small response too, so it cannot
-        have the query that asks for the previous value. It must not wait for a check, which would
-        delay the other calls.
+        have the query that asks for the previous value. It must wait for the same check as the
+        other calls, if for any, because they share a response.
         """
         parsed = self._parser.parse(data) if len(data) <= REQUEST_BYTES_MAX else None
         if parsed is None or not parsed.key or parsed.head.authorization:
             return False
         if (parsed.query and parsed.method != "GET") or (request := self._prepare(parsed)) is None:
             return False
-        if isinstance(request, _Write) and request.waits_for_check(self._auth.internal):
+        records = request.records_to_ask(self._auth.internal) if isinstance(request, _Write) else ()
+        if records is None or not call.joins(records):
             return False
         if kv is None:
             kv = self._auth.cached_service(call.caller)

@@ -64,6 +64,8 @@ class CallGroup:
         self, server: Server, origin: Origin, on_done: Callable[[EncodedResponse], object]
     ) -> None:
         self.origin = origin
+        self.records: tuple[str, ...] | None = None
+        """The records whose check the calls wait for, once the first has chosen them."""
         self._server = server
         self._on_done = on_done
         self._calls: dict[int, JoinedCall] = {}  # Those in progress, by their position.
@@ -123,6 +125,13 @@ class JoinedCall:
     @property
     def scheme(self) -> str | None:
         return self._group.origin.scheme
+
+    def joins(self, records: tuple[str, ...]) -> bool:
+        """Return whether the other calls wait for the same records, which may be none."""
+        group = self._group
+        if group.records is None:
+            group.records = records
+        return records == group.records
 
     def respond(self, response: bytes, *, last: bool) -> None:  # noqa: ARG002  # as a connection
         request, self.fast_request = self.fast_request, None

@@ -469,6 +469,18 @@ async def test_the_node_declines_what_it_must_not_join(is_direct: bool) -> None:
         assert node.service.value(b"k") is None
 
 
+async def test_a_joined_write_waits_for_no_check_but_its_own(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(FakeService, "is_followed", lambda _service, key: b"/" in key)
+    monkeypatch.setattr(FakeService, "records_to_ask", lambda _service, write: (write.key[:3],))
+    shop, pay, free = put(b"1", b"shop/a"), put(b"1", b"pay/a"), put(b"1", b"free")
+    patient = shop.replace(b"Host", b"X-Kvorum-Check: wait\r\nHost")
+    async with serving(is_direct=True) as node:
+        assert await statuses(node, shop, free, pay, shop, GET) == [200, None, None, 200, None]
+        assert await statuses(node, patient, GET, shop, free) == [None, 200, None, 200]
+
+
 @both_paths
 async def test_without_a_leader_every_call_is_declined(is_direct: bool) -> None:
     async with serving(is_direct=is_direct) as node:

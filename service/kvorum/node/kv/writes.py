@@ -428,12 +428,12 @@ class ReadWriteService(ReadService):
             request, waiter, may_repeat=may_repeat, label=label, is_derived=is_derived, check=check
         )
 
-    def waits_for_check(self, request: WriteRequest) -> bool:
-        """Return whether a write would now wait for an application."""
+    def records_to_ask(self, request: WriteRequest) -> tuple[str, ...]:
+        """Return the records of the applications for which a write would now wait."""
         command = self._checks.txn(request) if isinstance(request, Transaction) else request
         if not self._followed.may_be_written_by(command):
-            return False
-        return bool(self._shared.checks.plan(command, CHECK_MODE.get()).asked)
+            return ()
+        return self._shared.checks.plan(command, CHECK_MODE.get()).asked
 
     def is_followed(self, key: bytes) -> bool:
         """Return whether a mirror follows a key, as far as this node knows."""

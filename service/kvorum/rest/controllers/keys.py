@@ -352,7 +352,7 @@ async def _write(
     command = command_for(request_id, write)
     # A 202 has no `previous`, and a later refusal would leave no outcome to look up.
     is_deferred = prefers_async(request.header(b"prefer")) and not write.previous
-    is_deferred = is_deferred and not kv.waits_for_check(command)
+    is_deferred = is_deferred and not kv.records_to_ask(command)
     if write.expected is not None and any(c.field is Field.MOD_REVISION for c in write.conditions):
         future = await _submit_conditional_swap(kv, request_id, write, label)
     else:
