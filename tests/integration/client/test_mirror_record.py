@@ -269,6 +269,23 @@ async def test_a_mirror_waits_for_a_second_prefix_that_cannot_be_read(
     assert not any(b"db-prod" in item.raw for item in other.range(prefix="_mirrors/"))
 
 
+async def test_changes_during_a_pause_share_the_copy_that_a_stop_writes(
+    client: Any, other: Client, prefix: str, url: str, tune: Tune
+) -> None:
+    tune("pause_s", lambda _report: 3600)
+    async with entered(worker(client, prefix)) as mirror:
+        first = other.put(f"{prefix}rate", 2).revision
+        await soon(lambda: verdict_on(url, prefix)["revision"] >= first)
+        revisions = []
+        for rate in (3, 4, 5):
+            revisions.append(other.put(f"{prefix}rate", rate).revision)
+            await soon(lambda: mirror.revision == revisions[-1])
+    assert revisions == [revisions[0], revisions[0] + 1, revisions[0] + 2]
+    other.put(f"{prefix}rate", "x")
+    async with entered(worker(client, prefix)) as mirror:
+        assert mirror.current.rate == 5
+
+
 def test_late_and_interrupted_writers_do_no_harm(other: Client, prefix: str, url: str) -> None:
     record = MirrorRecord(prefix, V1, Settings)
 

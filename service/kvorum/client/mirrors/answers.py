@@ -10,7 +10,7 @@ from typing import Any
 from kvorum.client.coordination.clock import lease_clock
 from kvorum.client.interruptions import raise_interruption
 from kvorum.client.mirrors.validator import SLOW_S, Invalid, Result, Unchecked, Valid, Validator
-from kvorum.client.model import JSON_TYPE, KeyValue
+from kvorum.client.model import JSON_TYPE, MISSING, KeyValue
 from kvorum.schemas.checks import QUICK_S, REMARKS_MAX, CheckState, Edit, Question, StepResult
 from kvorum.schemas.verdicts import Remark, is_record
 
@@ -32,16 +32,19 @@ class Answers:
         self._stored: dict[str, KeyValue] = {}
         # Each validator is derived from the last one, which has prepared all unchanged keys.
         self._last = empty
-        self._differing: set[str] = set()  # The keys in which it may differ from the stored ones.
+        self._unseen: Changes = {}  # The stored changes that it lacks.
+        self._proposed: Changes = {}  # The changes that it has, and that may not be stored.
 
     def take_stored(self, question: Question) -> None:
         """Apply the stored changes of a question. Call it for each, even for an expired one."""
         if question.is_whole:
             self._stored = {}
             self._last = self._empty
-            self._differing = set()
+            self._unseen = {}
+            self._proposed = {}
         for key, item in _changes_of(question.stored).items():
-            self._differing.add(key)
+            self._unseen[key] = item
+            self._proposed.pop(key, None)
             if item is None:
                 self._stored.pop(key, None)
             else:
@@ -49,7 +52,7 @@ class Answers:
 
     def is_slow(self, question: Question) -> bool:
         """Return whether the answer is expected to take longer than ``QUICK_S``."""
-        edit_count = len(self._differing) + len(question.steps[0])
+        edit_count = len(self._unseen) + len(self._proposed) + len(question.steps[0])
         return self._empty.check_s > SLOW_S or edit_count > _QUICK_EDITS_MAX
 
     def results(self, question: Question) -> list[StepResult]:
@@ -74,10 +77,13 @@ class Answers:
 
     def _validate(self, changes: Changes) -> Result[Any]:
         """Validate the stored keys with these changes."""
-        undone = {key: self._stored.get(key) for key in self._differing}
+        proposed = self._proposed
+        undone = {key: self._stored.get(key) for key in proposed if key not in changes}
+        new = {key: item for key, item in changes.items() if proposed.get(key, MISSING) is not item}
         try:
-            self._last = self._last.updated(undone | changes)
-            self._differing = set(changes)
+            self._last = self._last.updated(self._unseen | undone | new)
+            self._unseen = {}
+            self._proposed = changes.copy()
             result = self._last.validate(is_question=True)
         except (Exception, SystemExit) as error:  # noqa: BLE001 - no proposal may end the program
             raise_interruption(error)

@@ -13,7 +13,7 @@ from kvorum.client.typed_settings.construction import build
 from kvorum.client.typed_settings.key_tree import KeyPath, Stored, nest, parse
 from kvorum.client.typed_settings.matching import Matched
 from kvorum.client.typed_settings.readings import Invalid
-from kvorum.client.typed_settings.shapes import Context
+from kvorum.client.typed_settings.shapes import Context, Shape
 from kvorum.client.typed_settings.tables import Tables
 from kvorum.client.typed_settings.type_hints import has_own_constructor
 from kvorum.client.typed_settings.wording import Wording
@@ -135,6 +135,7 @@ class Fields:
         self.prefix = f"{prefix}/" if prefix[-1:].isalnum() else prefix
         self._values: dict[KeyPath, Stored] = {}
         self._tables: Tables | None = None
+        self._shape: Shape | None = None  # That of the tables' type, once it has accepted values.
         for item in items:
             self.set(item.key, item)
 
@@ -154,6 +155,7 @@ class Fields:
         other._values = self._values.copy()
         if self._tables is not None and self._tables.kind is kind:
             other._tables = self._tables.copy()
+            other._shape = self._shape
         else:
             other._tables = Tables(self.prefix, kind, self._values)
         return other
@@ -206,7 +208,9 @@ class Fields:
         kind = validation.kind
         # pydantic would call such a constructor too, but then run "after" validators twice.
         is_called = has_own_constructor(kind)
-        matched = Matched(self._nested(kind), kind, Context(is_lax=not is_called))
+        is_reused = self._tables is not None and self._tables.kind is kind
+        shape = self._shape if is_reused else None
+        matched = Matched(self._nested(kind), kind, Context(is_lax=not is_called), shape)
         value = MISSING
         rejections: list[Rejection] = []
         try:
@@ -223,6 +227,8 @@ class Fields:
             text = f"the source for {prefix!r} is skipped, because it is not below {self.prefix!r}"
             warnings.append(Remark(self.prefix, text))
         if not rejections:
+            if is_reused:
+                self._shape = matched.shape
             return Checked(value, None, [], warnings, validation.other_keys, unknown, overridden)
         name = printable(kind.__name__ if isinstance(kind, type) else str(kind))
         worded = list(wording.problems(rejections, name))

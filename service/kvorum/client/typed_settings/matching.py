@@ -95,7 +95,10 @@ class Matched:
         unknown: The stored names that match no field, each with the fields that it could mean.
     """
 
-    def __init__(self, values: Any, kind: Any, context: Context) -> None:
+    def __init__(
+        self, values: Any, kind: Any, context: Context, shape: Shape | None = None
+    ) -> None:
+        """``shape`` is that of an earlier match with the same ``kind`` and ``context``."""
         self.conflicts: list[tuple[Place, Place]] = []
         self.unknown: list[tuple[Place, Form]] = []
         self._is_settings = is_settings(kind)
@@ -104,7 +107,7 @@ class Matched:
         self._ignores_empty = self._config.get("env_ignore_empty")
         self._names: dict[Form, tuple[dict[str, _Spelling], dict[str, _Route | None]]] = {}
         self.env_prefix = self._folded(self._config.get("env_prefix", ""))
-        self.shape = Shape([kind], context)
+        self.shape = shape or Shape([kind], context)
         self.root = self.node(values, self.shape, Place(None, None, ""))
 
     def _folded(self, name: str) -> str:

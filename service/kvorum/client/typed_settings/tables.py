@@ -152,7 +152,7 @@ class _Table(Deferred):
         self._prefix = prefix
         self._folder = folder
         self._keys: dict[str, dict[KeyPath, Stored]] = {}  # Copies share the inner dictionaries.
-        self._depths: dict[str, int] = {}  # The length of each entry's shortest path.
+        self._depths: dict[str, int] = {}  # Of each entry's shortest path. Copies share it.
         self._entries: dict[str, Any] = {}  # In the order of ``nest``.
         self._stale: dict[str, None] = {}  # The entries that have changed since they were prepared.
         self._faulty: set[str] = set()  # The entries that are invalid or have a warning.
@@ -162,7 +162,7 @@ class _Table(Deferred):
     def copy(self) -> _Table:
         other = _Table(self._prefix, self._folder)
         other._keys = self._keys.copy()
-        other._depths = self._depths.copy()
+        other._depths = self._depths
         other._entries = self._entries.copy()
         other._stale = self._stale.copy()
         other._faulty = self._faulty.copy()
@@ -197,13 +197,15 @@ class _Table(Deferred):
                 keys.pop(path, None)
         self._containers.difference_update(changed)
         self._faulty.difference_update(changed)
-        for name in [name for name, keys in changed.items() if not keys]:
+        removed = [name for name, keys in changed.items() if not keys]
+        depths = {name: min(map(len, keys)) for name, keys in changed.items() if keys}
+        is_sorted = depths.items() <= self._depths.items()
+        if removed or not is_sorted:
+            self._depths = self._depths | depths
+        for name in removed:
             del changed[name]
             self._remove(name)
-        depths = {name: min(map(len, keys)) for name, keys in changed.items()}
-        is_sorted = depths.items() <= self._depths.items()
         self._keys |= changed
-        self._depths |= depths
         self._stale |= dict.fromkeys(changed)
         if not is_sorted:
             names = sorted(sorted(self._depths), key=self._depths.__getitem__)
