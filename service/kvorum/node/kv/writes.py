@@ -184,7 +184,11 @@ class WriteChecks:
                 self.check_key(part.key)
 
     def txn(self, request: Transaction) -> Txn:
-        """Validate a client's transaction and return the command to log, which omits the reads."""
+        """Validate a client's transaction and return the command to log, which omits the reads.
+
+        It also omits the values of a branch that can never run. Imports send one to test the limits
+        and permissions, and an application may yet refuse its values.
+        """
         compares, then, orelse = request.compares, request.then, request.orelse
         for branch in (compares, then, orelse):
             if len(branch) > TXN_OPS_MAX:
@@ -199,6 +203,8 @@ class WriteChecks:
             else:
                 self.check_key(compare.key)
         branches = self._writes(then), self._writes(orelse)
+        if orelse and not compares:
+            branches = branches[0], tuple(map(_without_value, branches[1]))
         if request.revived:
             revived = tuple(request.revived)
             return RevertTxn(request.request_id, tuple(compares), *branches, revived=revived)
@@ -223,6 +229,10 @@ class WriteChecks:
                 f"a transaction writes the key {key!r} twice in one branch; write each key once"
             )
         return tuple(writes)
+
+
+def _without_value(op: WriteOp) -> WriteOp:
+    return replace(op, value=b"null") if isinstance(op, PutOp) else op
 
 
 def overlap(ops: Sequence[TxnOp]) -> tuple[int, int] | None:

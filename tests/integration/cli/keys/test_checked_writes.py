@@ -5,6 +5,7 @@ import re
 import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
+from pathlib import Path
 
 import pytest
 
@@ -97,6 +98,18 @@ def test_an_invalid_change_is_stored_only_on_request(shop: Shop, line: str, stdi
     kept = shop.run(f"{line} --keep-rejected", stdin=stdin, code=4 if line == "txn" else 0)
     assert "warning: shop v1: in force on 0 of 1 instance" in kept.err
     assert shop.stored() != LIVE
+
+
+@pytest.mark.parametrize("options", ["", "--dry-run"])
+def test_a_refused_import_leaves_no_value_on_disk(
+    shop: Shop, node: NodeProcess, options: str
+) -> None:
+    typo = f"typo-{shop.folder}" * 100  # A dry run asks the node about values of this size.
+    line = f"import - --format env --prefix @ {options}"
+    shop.run(line, stdin=f"rate={typo}\nlow=0", code=1)
+    files = [path for path in Path(node.environ["DATA_DIR"]).rglob("*") if path.is_file()]
+    assert any(f"{shop.folder}rate".encode() in path.read_bytes() for path in files)
+    assert not any(typo.encode() in path.read_bytes() for path in files)
 
 
 def test_a_valid_change_is_in_force_when_the_command_ends(shop: Shop) -> None:
