@@ -215,16 +215,17 @@ def _stub(node: ast.FunctionDef, *, is_brief: bool) -> Iterator[str]:
     With ``is_brief``, a summary of one sentence is omitted, because the client's guide explains it.
     """
     arguments = _arguments(node.args)
+    summary = _summary(node)
+    is_shown = re.search(r"[.;] ", summary) if is_brief else summary
+    body = f'\n    """{summary}"""' if is_shown else " ..."
     result = f" -> {_source(node.returns)}".removesuffix(" -> None") if node.returns else ""
     line = f"def {node.name}({', '.join(arguments)}){result}:"
-    if len(line) > _WIDTH:
+    if len(line if is_shown else line + body) > _WIDTH:
         indented = "".join(f"    {argument},\n" for argument in arguments)
         line = f"def {node.name}(\n{indented}){result}:"
     for decorator in node.decorator_list:
         yield f"@{_source(decorator)}\n"
-    summary = _summary(node)
-    is_shown = re.search(r"[.;] ", summary) if is_brief else summary
-    yield f'{line}\n    """{summary}"""\n' if is_shown else f"{line} ...\n"
+    yield f"{line}{body}\n"
 
 
 def _arguments(node: ast.arguments) -> list[str]:
