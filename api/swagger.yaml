@@ -11187,9 +11187,18 @@ components:
         isWaiting:
           $ref: '#/components/schemas/MirrorsIsWaiting'
           description: Whether an instance is still worth waiting for. If so, ask again.
+        absent:
+          $ref: '#/components/schemas/MirrorsAbsent'
+          description: The releases that have run lately, where no instance now checks writes.
       required:
       - rollout
       - groups
+    MirrorsAbsent:
+      description: The releases that have run lately, where no instance now checks writes.
+      type: array
+      items:
+        type: string
+      default: []
     MirrorsIsWaiting:
       description: Whether an instance is still worth waiting for. If so, ask again.
       type: boolean

@@ -10,7 +10,8 @@ events, with a heartbeat as a watch has:
     A :class:`~kvorum.schemas.checks.Question`. Only checking instances get any.
 
 The instance posts a :class:`Report` to ``REPORTS_ROUTE`` on any node when its progress changes, and
-when a change has kept it busy for ``WORKING_AFTER_S``. These routes are not part of the public API.
+when a change has kept it busy for ``WORKING_AFTER_S``. A checking one also reports that it stops.
+These routes are not part of the public API.
 A node rejects a stream with 404 if it runs 0.17.0, with 403 if the user may not read the prefix,
 and with 429 at a limit. The mirror then follows its settings as before, and tries again later.
 """
@@ -131,12 +132,14 @@ class Ticket(Struct, frozen=True):
     ticket: str
 
 
-class Report(Struct, frozen=True):
+class Report(Struct, frozen=True, rename="camel", omit_defaults=True):
     """An instance's progress. ``number`` starts at 1, and increases with each report."""
 
     ticket: Annotated[str, Meta(max_length=400)]
     number: int
     progress: Progress
+    is_last: bool = False
+    """Whether the instance stops. Otherwise, writes wait for it to return once its stream ends."""
 
 
 # --- The response of GET /mirrors ------------------------------------------------------
@@ -222,3 +225,7 @@ class Mirrors(Struct, frozen=True, rename="camel"):
     is_waiting: Annotated[
         bool, Meta(description="Whether an instance is still worth waiting for. If so, ask again.")
     ] = False
+    absent: Annotated[
+        list[str],
+        Meta(description="The releases that have run lately, where no instance now checks writes."),
+    ] = []

@@ -94,6 +94,11 @@ class FakeInstance:
         progress = Progress(revision, received, count, stuck, check_s=self.check_s)
         self.answers_to.mirrors.report(Report(self.held.ticket, self._reports, progress))
 
+    def stop(self) -> None:
+        """Report that it stops, as a mirror does that is closed."""
+        last = Report(self.held.ticket, self._reports + 1, Progress(), is_last=True)
+        self.answers_to.mirrors.report(last)
+
     def close(self) -> None:
         self.service.mirrors.close_stream(self.held)
 

@@ -38,6 +38,8 @@ def run_mirrors(client: ToolClient, arguments: MirrorsArguments, console: Consol
             console.warn(printable(line))
         for warning in release.warnings:
             console.warn(printable(f"warning: {_title(release)}: {warning.text}"))
+    if found.absent:
+        console.warn(printable(f"warning: {texts.absence(found.absent)}, so changes are unchecked"))
     for line in texts.silent_member_lines(found):
         console.warn(printable(f"warning: {line}"))
 

@@ -23,10 +23,8 @@ _FIRST_PROGRESS_S = 2.0
 _PROGRESS_S = 10
 _BLOCKED_STATUSES = (401, 403, 404, 405)
 _WARNING = "warning: "
-_UNCHECKED = (
-    f"{_WARNING}this change was stored unchecked, because an application has not answered in time, "
-    "cannot check it, or cannot be asked"
-)
+_UNCHECKED = f"{_WARNING}this change was stored unchecked, because"
+_NO_ANSWER = "an application has not answered in time, cannot check it, or cannot be asked"
 
 
 def read_mirrors(
@@ -64,7 +62,7 @@ class RolloutWait:
     def run(self) -> None:
         """Wait and report. Without --keep-rejected, raise ``NotInForce`` unless it is complete."""
         checks = self._client.checks
-        lines = [_UNCHECKED] if CheckState.UNCHECKED in checks.states else []
+        lines = self._unchecked_lines([])
         try:
             with graceful_termination():
                 found = None if checks.has_old_node else self._await_instances()
@@ -83,7 +81,12 @@ class RolloutWait:
                 raise self._failure(Exit.NOT_IN_FORCE, text, lines) from error
             self._print([*lines, f"{_WARNING}{text}"])
         else:
-            self._report(found, lines)
+            self._report(found)
+
+    def _unchecked_lines(self, absent: list[str]) -> list[str]:
+        if CheckState.UNCHECKED not in self._client.checks.states:
+            return []
+        return [f"{_UNCHECKED} {texts.absence(absent) if absent else _NO_ANSWER}"]
 
     def _await_instances(self) -> Mirrors | None:
         written = self._written
@@ -111,7 +114,8 @@ class RolloutWait:
         names = "; ".join(map(texts.progress, awaited)) or "the other members"
         self._console.warn(printable(f"waiting for {names} ({waited_s:.0f} s)"))
 
-    def _report(self, found: Mirrors, lines: list[str]) -> None:
+    def _report(self, found: Mirrors) -> None:
+        lines = self._unchecked_lines(found.absent)
         is_failure = found.rollout is not Rollout.COMPLETE and not self._keeps_rejected
         for release in texts.releases_of(found):
             lines += self._release_lines(release, label="" if is_failure else _WARNING)

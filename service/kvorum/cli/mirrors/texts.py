@@ -161,6 +161,10 @@ def _clock_time(time_ms: int) -> str:
     return f"{time:%H:%M}" if is_today else f"{time:%Y-%m-%d %H:%M}"
 
 
+def absence(names: list[str]) -> str:
+    return f"no instance of {' or '.join(names)} is connected"
+
+
 def silent_member_lines(found: Mirrors) -> Iterator[str]:
     for member in found.silent_members:
         yield f"{member} has not listed its instances, so some may be missing"

@@ -31,6 +31,7 @@ class Identity:
         self._prefix = prefix
         self._verdict_key = verdict_key
         self._file = file
+        self.checks = bool(verdict_key)
         self._last_ticket = (0, "")  # With the process that has received it.
 
     def note_ticket(self, ticket: str) -> None:
@@ -45,7 +46,7 @@ class Identity:
             progress=progress,
             file=bounded_text(self._file),
             record=self._verdict_key,
-            checks=bool(self._verdict_key),
+            checks=self.checks,
             previous=ticket if pid == os.getpid() else "",
         )
         call = stream_call("mirror_stream", STREAM_ROUTE, heartbeat_s=HEARTBEAT_S)

@@ -17,6 +17,7 @@ from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
+from itertools import count
 from typing import Any
 from weakref import WeakSet
 
@@ -45,6 +46,7 @@ _RETRY_S_MAX = 30.0
 _STABLE_S = 5.0
 """A stream that has lasted this long is opened again without a backoff."""
 _POST_TIMEOUT_S = 3.0
+_LAST_REPORT_TIMEOUT_S = 0.5
 _QUESTIONS_MAX = 1024
 """With more unanswered questions, the instance drops them together with its stream."""
 _TURN_OF_CHANGES_S = 0.15
@@ -81,6 +83,7 @@ class MirrorInstance:
         self._is_started = False
         self._retry = threading.Event()
         self._stream: OpenStream | None = None
+        self._session: _Session | None = None
         self._last_endpoint = ""
         self._logged: set[str] = set()  # The kinds of failure since the last success.
 
@@ -100,8 +103,10 @@ class MirrorInstance:
         self._background.stopped.set()
         self._retry.set()
         self.was_tried.set()
-        stream = self._stream
+        stream, session = self._stream, self._session
         if stream is not None and not stream.is_inherited:
+            if session is not None and self.identity.checks:
+                session.report_stop()
             self.executor.finish(stream.interrupt)
         self._background.stop()
 
@@ -153,10 +158,11 @@ class MirrorInstance:
         self._last_endpoint = stream.head.endpoint
         try:
             if not self.is_stopped:  # Otherwise close() has missed this stream.
+                self._session = _Session(self, stream, progress)
                 with suppress(StreamInterrupted):
-                    _Session(self, stream, progress).run()
+                    self._session.run()
         finally:
-            self._stream = None
+            self._stream = self._session = None
             _open_streams.discard(stream)
             self.executor.finish(stream.close)
         return lease_clock() - opened_s
@@ -191,6 +197,7 @@ class _Session:
         cluster = instance.executor.router.cluster
         self._router = Router((stream.head.endpoint,), jitter=random_share, cluster=cluster)
         self._ticket = ""
+        self._numbers = count(1)  # of the reports
         self._schedule = ReportSchedule(known)
         self._progressed = threading.Event()
         self._reporting = Background()
@@ -221,13 +228,15 @@ class _Session:
     def _note_count(self, response: Response) -> None:
         self._instance.count = instance_calls.instance_count(response) or self._instance.count
 
-    def _post(self, call: Call[Response], kind: str) -> Response | None:
+    def _post(
+        self, call: Call[Response], kind: str, timeout_s: float = _POST_TIMEOUT_S
+    ) -> Response | None:
         """Send a report or an answer to the stream's node. Return None if that fails."""
         instance = self._instance
         try:
             with contained():
                 response = instance.executor.run(
-                    call, _POST_TIMEOUT_S, router=self._router, stop=self._ended
+                    call, timeout_s, router=self._router, stop=self._ended
                 )
         except Exception as error:  # noqa: BLE001 - the instance must not disturb the mirror
             if not self._ended.is_set():
@@ -252,7 +261,7 @@ class _Session:
         instance.was_tried.set()
 
     def _report(self) -> None:
-        number = failures = 0
+        failures = 0
         while True:
             self._progressed.clear()
             if self._ended.is_set():
@@ -261,9 +270,8 @@ class _Session:
             if (wait_s := self._schedule.due_s(progress, now_s) - now_s) > 0:
                 wait_for(self._progressed, min(wait_s, _IDLE_S))
                 continue
-            number += 1
             self._schedule.sending(progress, now_s)
-            call = instance_calls.report(Report(self._ticket, number, progress))
+            call = instance_calls.report(Report(self._ticket, next(self._numbers), progress))
             if (response := self._post(call, "a report")) is not None:
                 failures = 0
                 self._note_count(response)
@@ -271,6 +279,12 @@ class _Session:
                 failures += 1
                 self._schedule.is_requested = True
                 wait_for(self._ended, _backoff_s(failures))
+
+    def report_stop(self) -> None:
+        """Tell the node that writes need not wait for this instance to reconnect."""
+        if self._ticket and not self._ended.is_set():
+            last = Report(self._ticket, next(self._numbers), Progress(), is_last=True)
+            self._post(instance_calls.report(last), "a report", _LAST_REPORT_TIMEOUT_S)
 
     # --- Questions ---------------------------------------------------------------------------
 

@@ -21,6 +21,7 @@ from kvorum.node.mirrors.notes import (
     Announcement,
     Exchange,
     Holdings,
+    Left,
     Pace,
 )
 from kvorum.node.mirrors.prefixes import Prefixes
@@ -69,6 +70,7 @@ class Directory:
         self._holders: dict[str, dict[NodeId, Pace]] = {}
         self._watched: frozenset[str] = frozenset()
         self._lost_s: dict[str, float] = {}  # when each record lost its last holder, oldest first
+        self._left: set[str] = set()  # those of them whose last instance has said that it stops
         self._logged = _logged_records(context)
         self._stored = stored_records(context.machine) | self._logged
         self._scanned_s, self._scanned_revision = -inf, 0
@@ -80,6 +82,7 @@ class Directory:
         self._acknowledgement: asyncio.Future[None] | None = None
         exchange.handle(Acknowledged, self._on_acknowledged)
         exchange.handle(AnnounceAgain, self._on_request)
+        exchange.handle(Left, self._on_left)
         self._merge()
 
     # --- Queries -----------------------------------------------------------------------
@@ -95,8 +98,10 @@ class Directory:
     def is_expected(self, record: str) -> bool:
         """Return whether a record without holders may get one in a moment.
 
-        That is so if it has just lost one, or if this node has only just started.
+        That is so if it has just lost one without notice, or if this node has only just started.
         """
+        if record in self._left:
+            return False
         now_s = self._now_s()
         if now_s < self._lost_s.get(record, -inf) + RETURN_S:
             return True
@@ -139,6 +144,18 @@ class Directory:
             if self._acknowledgement is None or self._acknowledgement.done():
                 self._acknowledgement = asyncio.get_running_loop().create_future()
             await asyncio.wait([self._acknowledgement], timeout=ANNOUNCE_S)
+
+    def note_stop(self, record: str) -> None:
+        """Tell all members not to wait for a record, if its last instance here has just stopped."""
+        self.publish()
+        if record not in self._holdings.records:
+            for member in (self._exchange.node, *self._exchange.peers()):
+                self._exchange.send(member, Left(record))
+
+    def _on_left(self, _: NodeId, note: Left) -> None:
+        if note.record in self._lost_s:
+            self._left.add(note.record)
+            self._merge()
 
     def _on_acknowledged(self, sender: NodeId, note: Acknowledged) -> None:
         if note.version == self._version:
@@ -189,6 +206,7 @@ class Directory:
             if now_s - lost_s <= REMEMBERED_S and len(self._lost_s) <= REMEMBERED_MAX:
                 break
             del self._lost_s[record]
+            self._left.discard(record)
         if silent or not all(map(self.is_expected, self._returning)):
             self._merge()
 
@@ -216,6 +234,7 @@ class Directory:
             for record, pace in holdings.records.items():
                 holders.setdefault(record, {})[member] = pace
                 self._lost_s.pop(record, None)
+                self._left.discard(record)
         for record in sorted(self._holders.keys() - holders.keys()):
             self._lost_s[record] = self._now_s()
         self._holders = holders

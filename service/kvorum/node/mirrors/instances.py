@@ -125,7 +125,8 @@ class Instances:
     """This node's instances.
 
     ``on_instance`` gets each one that opens its stream, reports, or ends its stream. ``on_change``
-    is called when the prefixes or records of the streams and watches may have changed.
+    is called when the prefixes or records of the streams and watches may have changed. ``on_stop``
+    gets the record of a checking instance that has said that it stops, after its removal.
     """
 
     def __init__(
@@ -135,12 +136,15 @@ class Instances:
         changes: Changes,
         on_instance: Callable[[HeldInstance], None],
         on_change: Callable[[], None],
+        *,
+        on_stop: Callable[[str], None],
     ) -> None:
         self._context = context
         self._exchange = exchange
         self._changes = changes
         self._on_instance = on_instance
         self._on_change = on_change
+        self._on_stop = on_stop
         self._now_s = context.clock.monotonic_s
         self.by_ticket: dict[str, HeldInstance] = {}
         self.by_prefix: dict[str, dict[str, HeldInstance]] = {}
@@ -320,6 +324,11 @@ class Instances:
         report = note.report
         instance = self.by_ticket.get(report.ticket)
         if instance is None or not instance.is_open or report.number <= instance.report_number:
+            return
+        if report.is_last:
+            self._remove(instance)
+            if instance.checks:
+                self._on_stop(instance.record)
             return
         old, new, now_s = instance.progress, report.progress, self._now_s()
         instance.report_number, instance.progress = report.number, new

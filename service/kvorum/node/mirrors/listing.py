@@ -201,7 +201,21 @@ class Listing:
             groups=[_visible(group, permissions) for group in groups],
             silent_members=sorted(map(self._context.name_of, silent)),
             is_waiting=is_waiting,
+            absent=self._absent(prefixes, groups, permissions),
         )
+
+    def _absent(
+        self, prefixes: list[str], groups: list[MirrorGroup], permissions: Permissions
+    ) -> list[str]:
+        """Name the releases that have only a stored verdict, and so leave writes unchecked."""
+        covered = {group.prefix for group in groups if group.kind is not GroupKind.PLAIN}
+        names = {
+            name_of(record) if permissions.may_read(prefix_range(prefix.encode())) else HIDDEN_NAME
+            for prefix in prefixes
+            if prefix not in covered
+            for record in self._directory.records_of(prefix.encode())
+        }
+        return sorted(names)
 
     def _prefixes(
         self, keys: KeyRange, followers: Followers, permissions: Permissions

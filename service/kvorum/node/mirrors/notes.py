@@ -67,6 +67,12 @@ class AnnounceAgain(_Note, frozen=True):
     """Requests the holdings, because their announcement was missed."""
 
 
+class Left(_Note, frozen=True):
+    """Says that the sender's last instance of a record has stopped, so it will not return."""
+
+    record: str
+
+
 class Ask(_Note, frozen=True):
     """Asks a holder to have ``steps`` checked, once it has applied the log up to ``index``."""
 
@@ -143,6 +149,7 @@ type Note = (
     Announcement
     | Acknowledged
     | AnnounceAgain
+    | Left
     | Ask
     | Started
     | Answered

@@ -23,7 +23,9 @@ class RunningMirrors:
         self._machine = context.machine
         self.exchange = exchange = Exchange(context)
         self._changes = changes = Changes(context)
-        instances = Instances(context, exchange, changes, self._on_instance, self._publish_soon)
+        instances = Instances(
+            context, exchange, changes, self._on_instance, self._publish_soon, on_stop=self._on_stop
+        )
         self.instances = instances
         self.questions = Questions(context, exchange, instances, changes, self._publish_soon)
         self._own_listing = OwnListing(context, exchange, instances, changes)
@@ -69,6 +71,9 @@ class RunningMirrors:
 
     def _on_instance(self, instance: HeldInstance) -> None:
         self.questions.follow(instance)
+
+    def _on_stop(self, record: str) -> None:
+        self.directory.note_stop(record)
 
     def _publish_soon(self) -> None:
         """Announce the holdings once for all changes of this iteration of the event loop."""

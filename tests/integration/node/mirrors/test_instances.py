@@ -169,6 +169,65 @@ async def test_a_member_that_is_down_costs_no_wait_and_ends_no_release():
 
 
 @in_virtual_time
+async def test_writes_wait_for_a_lost_instance_but_not_for_one_that_has_stopped():
+    async with shop_of() as shop:
+        await shop.put(record_of(), msgspec.json.encode(StoredVerdict(1, 1, 1, [], [])))
+        await asyncio.sleep(3)  # A node that has just started expects instances of all verdicts.
+        for has_stopped in (True, False):
+            for writer in (shop.writer, shop.holder):
+                async with instance_at(shop.holder) as instance:
+                    assert (await shop.mirrors()).absent == []
+                    if has_stopped:
+                        instance.stop()
+                await asyncio.sleep(0.05)
+                state, seconds = await shop.timed_put("s/rate", b"6", service=writer)
+                assert (state, seconds < 0.2) == (CheckState.UNCHECKED, has_stopped)
+                assert (await shop.mirrors()).absent == ["shop v1"]
+
+
+@in_virtual_time
+async def test_the_stop_of_one_instance_does_not_excuse_the_loss_of_the_last():
+    async with shop_of() as shop, instance_at(shop.holder) as a, instance_at(shop.leader) as b:
+        a.stop()
+        await asyncio.sleep(0.05)
+        b.close()
+        await asyncio.sleep(0.05)
+        write = asyncio.ensure_future(shop.put("s/rate", TYPO))
+        await asyncio.sleep(1)
+        async with instance_at(shop.leader):
+            assert await write is CheckState.REFUSED
+
+
+@in_virtual_time
+@pytest.mark.parametrize("cut", ["holder", "leader"])
+async def test_an_instance_behind_a_partition_is_counted_again_once_it_has_moved(cut):
+    async with shop_of() as shop:
+        cluster, cut_id = shop.cluster, getattr(shop, f"{cut}_id")
+        async with (
+            instance_at(getattr(shop, cut), host="far") as far,
+            instance_at(shop.writer, host="near") as near,
+        ):
+            cluster.isolate(cut_id)
+            await cluster.leader(cluster.others(cut_id))
+            assert await shop.put("s/rate", TYPO) is CheckState.REFUSED
+            found, seconds = await after_put(shop, react=near.report)
+            assert (found.rollout, len(found.silent_members)) == (Rollout.COMPLETE, 1)
+            assert (found.groups[0].counts, seconds < 0.1) == ({State.IN_FORCE: 1}, True)
+
+            await cluster.until(lambda: not far.held.is_open)
+            moving = {"host": "far", "progress": far.hello.progress, "previous": far.held.ticket}
+            async with instance_at(shop.writer, **moving) as moved:
+                found = await shop.mirrors(wait_s=10, is_brief=True)
+                named = [(each.host, each.state) for each in found.groups[0].instances]
+                assert (found.rollout, named) == (Rollout.INCOMPLETE, [("far", State.SILENT)])
+                moved.report(shop.writer.revision)
+                cluster.network.heal()
+                await cluster.settled()
+                found = await shop.mirrors(service=getattr(shop, cut))
+                assert (found.groups[0].counts, found.silent_members) == ({State.IN_FORCE: 2}, [])
+
+
+@in_virtual_time
 async def test_the_followers_of_a_write_leave_out_the_mirrors_between_its_keys():
     async with (
         shop_of() as shop,

@@ -78,6 +78,14 @@ def test_an_unchecked_write_says_so(node: Node) -> None:
     assert "stored unchecked" in json.loads(node.put("-o", "json"))["warning"]
 
 
+def test_an_unchecked_write_names_the_release_that_has_stopped(node: Node) -> None:
+    node.headers["Kvorum-Check"] = "unchecked"
+    node.mirrors_at = lambda _: Mirrors(Rollout.COMPLETE, [], absent=["shop v42"])
+    reason = "no instance of shop v42 is connected"
+    assert node.put() == f"warning: this change was stored unchecked, because {reason}\n"
+    assert node.kvorum("mirrors").err == f"warning: {reason}, so changes are unchecked\n"
+
+
 def test_a_stuck_instance_is_named_with_its_reason(node: Node) -> None:
     since_ms = int(time.time() * 1000)
     group = shop_with(InstanceState.RELOAD_FAILS, problem="exit code 1", since_ms=since_ms)

@@ -101,6 +101,22 @@ async def test_a_new_stream_replaces_the_last_one(application: Application) -> N
     await until(node.streams[1].closed.is_set)
 
 
+async def test_a_mirror_reports_that_it_stops(application: Application) -> None:
+    mirror, node = await application.start(), application.node
+    await call(mirror.stop)
+    assert [(report.ticket, report.is_last) for report in node.reports] == [("t1", True)]
+
+
+async def test_a_failing_last_report_hardly_delays_a_stop(application: Application) -> None:
+    mirror, node = await application.start(), application.node
+    for host in "abc":
+        node.rejections[host, REPORTS_ROUTE] = problem_response(503, "unavailable")
+    start_s = time.monotonic()
+    await call(mirror.stop)
+    assert time.monotonic() - start_s < 1
+    await until(node.streams[0].closed.is_set)
+
+
 async def test_a_node_of_the_last_release_is_skipped(application: Application) -> None:
     node = application.node
     for host in "ab":
