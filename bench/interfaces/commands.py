@@ -109,6 +109,9 @@ class Kvorum(Command, Preparing):
     async def holders(self, prefix: str) -> int:
         return self.run("locks", "list", prefix).count(prefix.encode())
 
+    async def instances(self, prefix: str) -> int:
+        return self.run("mirrors", prefix, "-o", "json").count(b'"pid":')
+
     async def import_file(self, prefix: str) -> int:
         self.run("import", self.file, "--prefix", prefix)
         return self.client.count(prefix=prefix)

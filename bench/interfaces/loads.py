@@ -143,7 +143,7 @@ async def count(driver: Driver, job: Job) -> Call:
     return call
 
 
-names = export = export_yaml = history = mirror = count
+names = export = export_yaml = history = mirror = instances = count
 
 
 async def replay(driver: Driver, job: Job) -> Call:

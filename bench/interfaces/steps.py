@@ -7,9 +7,10 @@ import select
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import ExitStack, closing, contextmanager
-from dataclasses import dataclass
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, nullcontext
+from dataclasses import dataclass, replace
 from http.client import HTTPConnection
+from pathlib import Path
 from statistics import median
 from typing import IO, Any
 
@@ -18,6 +19,7 @@ from msgspec import Struct
 
 from bench.clusters.systems import KVORUM, System, answer
 from bench.comparison.cluster_pair import WARM_UP_CONNECTIONS, WARM_UP_S, ClusterPair, Effort, Setup
+from bench.interfaces.applications import DATACLASS, FOLDER, MODEL, SCHEMA, running_application
 from bench.interfaces.loads import Job
 from bench.load.checking import DisturbedError, WrongDataError
 from bench.load.dialects import Keys, base64, http
@@ -25,7 +27,7 @@ from bench.load.generators import wrk
 from bench.programs import etcd_program
 from bench.report.results import Row
 from bench.report.tables import number
-from bench.report.targets import ASYNCIO, CLI, PYTHON, REST
+from bench.report.targets import ASYNCIO, CLI, ETCD_API, PYTHON, REST
 from tests.compat.etcd.programs.environments import python_with
 from tools.ensure_programs import ROOT
 
@@ -37,6 +39,7 @@ DRIVERS = {
     ASYNCIO: "kvorum_python:Asyncio",
     CLI: "commands:Kvorum",
     REST: "rest:Kvorum",
+    ETCD_API: "rest:Gateway",
 }
 PEERS = {
     PYTHON: {"etcd-sdk-python": "etcd_python:Pyetcd"},
@@ -67,6 +70,12 @@ class Feature(Struct, frozen=True):
     """Whether the rate is in keys or locks instead of calls."""
     has_peer: bool = True
     """Whether etcd has an equal. Otherwise, the peer is kvorum at a tenth of the size."""
+    application: str = ""
+    """The kind that checks the keys. If the load writes, the peer is kvorum without it."""
+
+
+def _checked(load: str, title: str, unit: str, application: str = DATACLASS) -> Feature:
+    return Feature(load, f"{title} checked by a {application}", unit, 1, application=application)
 
 
 _ALL = (PYTHON, ASYNCIO, CLI, REST)
@@ -130,6 +139,18 @@ ROWS: Sequence[tuple[Feature, Sequence[str], Sequence[int]]] = (
         Feature("holders", "list of locks", "locks", counts_keys=True, has_peer=False),
         [CLI, REST],
         [200],
+    ),
+    (_checked("put", "put", "keys"), [*_ALL, ETCD_API], [200]),
+    (_checked("put", "put", "keys"), [PYTHON], [20_000]),
+    (_checked("put", "put", "keys", MODEL), [PYTHON], _LIST_SIZES),
+    (_checked("put", "put", "keys", SCHEMA), [PYTHON], [200]),
+    (_checked("put", "put", "callers"), [ASYNCIO], [32]),
+    (_checked("put", "put", "instances"), [PYTHON], [500]),
+    (_checked("deploy", "import --merge", "keys"), [CLI], [2000]),
+    (
+        Feature("instances", "mirrors", "instances", has_peer=False, application=DATACLASS),
+        [CLI],
+        [500],
     ),
     (Feature("put_with_quota", "put under a quota", "keys", 1, has_peer=False), _APIS, [2000]),
 )
@@ -257,8 +278,11 @@ class Comparison:
             return BUSY_KEYS
         feature = self.feature
         is_shared = not feature.revisions and feature.load != "backup"
-        owner = "shared" if is_shared else f"{self.interface}-{feature.load}"
+        owner = "shared" if is_shared else f"{self.interface}-{feature.load}".replace(" ", "-")
         count = size if feature.unit == "keys" else KEYS_MIN
+        if feature.application:
+            kind = feature.application.partition(" ")[0]
+            return Keys(f"{owner}-{size}-{feature.unit}-{kind}/{FOLDER}", count, VALUE_BYTES)
         if feature.unit == "bytes":
             return Keys(f"{owner}-{size}-bytes/", KEYS_MIN // 10, size)
         return Keys(f"{owner}-{size}-{feature.unit}/", count, VALUE_BYTES)
@@ -271,10 +295,11 @@ class Comparison:
         else:
             [first] = _gateway(system, "kv/range", key=base64(keys.name(0)))["kvs"]
             revision = int(first["create_revision"])
+        url_of = system.grpc_url if self.interface == ETCD_API else system.url
         return Job(
             driver,
             self.feature.load,
-            system.url(system.cluster.leader()),
+            url_of(system.cluster.leader()),
             keys,
             revision=revision,
             size=size,
@@ -283,34 +308,44 @@ class Comparison:
             etcdctl=str(etcd_program("etcdctl")) if driver == PEERS[CLI]["etcdctl"] else "",
         )
 
-    def _sides(self, pair: ClusterPair) -> Mapping[str, tuple[System, str, int]]:
-        """Return the system, driver and size of kvorum and of each peer."""
-        ours, small = DRIVERS[self.interface], self.size // 10
-        sides: dict[str, tuple[System, str, int]] = {KVORUM: (pair.kvorum, ours, self.size)}
+    def application(self, url: str, scratch: str) -> AbstractContextManager[None]:
+        """Run the application that checks the keys, if there is one. They must be stored."""
+        if not self.feature.application:
+            return nullcontext()
+        instances = self.size if self.feature.unit == "instances" else 1
+        keys = self.keys(self.size)
+        return running_application(self.feature.application, url, keys, instances, Path(scratch))
+
+    def _sides(self, pair: ClusterPair) -> Mapping[str, tuple[System, str, Comparison]]:
+        """Return the system, driver and load of kvorum and of each peer."""
+        ours, small = DRIVERS[self.interface], replace(self, size=self.size // 10)
+        sides: dict[str, tuple[System, str, Comparison]] = {KVORUM: (pair.kvorum, ours, self)}
         if not self.feature.has_peer:
-            return sides | {f"{KVORUM}, {self.at(small)}": (pair.kvorum, ours, small)}
+            return sides | {f"{KVORUM}, {self.at(small.size)}": (pair.kvorum, ours, small)}
+        if self.feature.application:
+            unchecked = replace(self, feature=msgspec.structs.replace(self.feature, application=""))
+            return sides | {f"{KVORUM}, unchecked": (pair.kvorum, ours, unchecked)}
         peers = PEERS[self.interface]
         if (self.interface, self.feature.load) == (PYTHON, "start"):
             peers = peers | {"etcd3gw": "etcd_python:Etcd3gw"}
-        return sides | {name: (pair.etcd, driver, self.size) for name, driver in peers.items()}
+        return sides | {name: (pair.etcd, driver, self) for name, driver in peers.items()}
 
     def run(self, pair: ClusterPair) -> Sequence[Row]:
         sides = self._sides(pair)
         if self.setup is BUSY:
             _fill_histories(pair)
-        for _, _, size in sides.values():
-            pair.fill(self.keys(size))
+        for _, _, side in sides.values():
+            pair.fill(side.keys(side.size))
         if self.feature.load == "backup":
             for system in pair.systems.values():
                 _discard_history(system)
         leaders = [system.cluster.leader() for system in pair.systems.values()]
         with ExitStack() as stack:
-            workers = {
-                name: stack.enter_context(
-                    running_worker(system, self.job(system, driver, size, str(pair.scratch)))
-                )
-                for name, (system, driver, size) in sides.items()
-            }
+            workers, scratch = {}, str(pair.scratch)
+            for name, (system, driver, side) in sides.items():
+                stack.enter_context(side.application(system.url(system.cluster.leader()), scratch))
+                job = side.job(system, driver, side.size, scratch)
+                workers[name] = stack.enter_context(running_worker(system, job))
             rates = self._alternate(workers, pair.effort)
         if leaders != [system.cluster.leader() for system in pair.systems.values()]:
             raise DisturbedError("a leader changed during the run")

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from bench.__main__ import DOCUMENT, parse, planned
 from bench.interfaces import loads
+from bench.interfaces.applications import DATACLASS, FOLDER, MODEL, SCHEMA, running_application
 from bench.interfaces.loads import Job
 from bench.interfaces.steps import BUSY, BUSY_KEYS, DRIVERS, EFFORT, check_revisions, interface_plan
 from bench.interfaces.worker import finish
@@ -20,14 +21,18 @@ from bench.load.checking import WrongDataError
 from bench.load.dialects import Keys
 from bench.report.results import SAMPLES_MIN, Row
 from bench.report.tables import SUMMARY_ROWS, for_terminal, replace_figures
-from bench.report.targets import ASYNCIO, PYTHON
+from bench.report.targets import ASYNCIO, CLI, PYTHON
 from kvorum.client import Client
 from kvorum.mvcc.folders import folder_of
 from tests.support.processes.nodes import NodeProcess
 from tests.tooling.bench.samples import RESULTS
 from tools.ensure_programs import ROOT
 
-STEPS = {f"{step.interface}-{step.feature.load}": step for step in interface_plan()}
+STEPS = {
+    f"{step.interface}-{step.feature.load}": step
+    for step in interface_plan()
+    if not step.feature.application
+}
 FEATURES = {step.feature.load: step.feature for step in interface_plan()}
 GAPS = [
     Row("Python: put", "200 bytes", "per second", {"kvorum": [120.0], "aetcd": [10.0]}),
@@ -63,6 +68,19 @@ def test_each_load_passes_its_checks_with_kvorum(name: str, url: str, tmp_path: 
         run = asyncio.run if step.interface == ASYNCIO else finish
         run(call_once(replace(job, revision=before)))
         assert client.put("last", 0).revision - 1 - before >= step.feature.revisions
+
+
+@pytest.mark.parametrize("kind", [DATACLASS, MODEL, SCHEMA])
+def test_each_application_is_listed_and_accepts_the_writes(
+    kind: str, url: str, tmp_path: Path
+) -> None:
+    keys = Keys(f"{kind.replace(' ', '-')}/{FOLDER}", count=1, value_bytes=64)
+    job = Job(DRIVERS[CLI], "instances", url, keys, 0, 1, 1, str(tmp_path))
+    with Client(url) as client:
+        client.put(*job.pair(0))
+        with running_application(kind, url, keys, 1, tmp_path):
+            finish(call_once(job))
+            client.put(*job.pair(0))
 
 
 @pytest.mark.parametrize("interface", [PYTHON, ASYNCIO])
