@@ -20,7 +20,8 @@ class Command:
     def __init__(self, job: Job, command: Sequence[str]) -> None:
         self.url = job.url
         self.command = command
-        self.file = Path(job.scratch, f"output-{job.size}.jsonl")  # Both sides share the folder.
+        name = job.keys.prefix.replace("/", "-")  # Both sides share the folder.
+        self.file = Path(job.scratch, f"{name}output.jsonl")
 
     def run(self, *arguments: str | Path, stdin: str = "") -> bytes:
         command = [*self.command, *arguments]
