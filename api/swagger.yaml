@@ -2410,9 +2410,10 @@ paths:
       - mirrors
       summary: List the running mirrors, or wait until they have a change
       description: Returns the instances whose prefix overlaps `key` or `prefix`, or else all, as far
-        as you have access to it. After a write, pass its `revision` and `followers`, and ask again while
-        `isWaiting` is true. The node waits 5 s for an instance that is silent. It waits for those that
-        are working until none has finished for 35 s.
+        as you have access to it. You need access to one of the selected keys, unless you select all.
+        After a write, pass its `revision` and `followers`, and ask again while `isWaiting` is true. The
+        node waits 5 s for an instance that is silent. It waits for those that are working until none
+        has finished for 35 s.
       operationId: listMirrors
       parameters:
       - name: key
@@ -12159,11 +12160,19 @@ components:
         changeset:
           $ref: '#/components/schemas/RejectedKeyChangeset'
           description: The change that has caused it. 0 if unknown.
+        validRevision:
+          $ref: '#/components/schemas/RejectedKeyValidRevision'
+          description: 'If the key has changed repeatedly: the revision to roll it back to.'
       required:
       - key
       - text
     RejectedKeyChangeset:
       description: The change that has caused it. 0 if unknown.
+      type: integer
+      default: 0
+      format: int64
+    RejectedKeyValidRevision:
+      description: 'If the key has changed repeatedly: the revision to roll it back to.'
       type: integer
       default: 0
       format: int64

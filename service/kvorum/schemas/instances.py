@@ -89,6 +89,8 @@ class Stuck(Struct, frozen=True, omit_defaults=True):
     text: Text = ""
     problems: Remarks = []
     """With ``REJECTS``: the invalid fields."""
+    valid: Count = 0
+    """With ``REJECTS``: the revision of its last valid settings, which may await their reload."""
 
 
 class Progress(Struct, frozen=True, rename="camel", omit_defaults=True):
@@ -180,6 +182,10 @@ class RejectedKey(Struct, frozen=True, rename="camel"):
     key: Annotated[str, Meta(description="The invalid key, or the prefix if no single key is.")]
     text: str
     changeset: Annotated[int, Meta(description="The change that has caused it. 0 if unknown.")] = 0
+    valid_revision: Annotated[
+        int,
+        Meta(description="If the key has changed repeatedly: the revision to roll it back to."),
+    ] = 0
 
 
 class MirrorGroup(Struct, frozen=True, rename="camel"):

@@ -203,13 +203,14 @@ async def test_an_instance_follows_a_restore(tmp_path: Path) -> None:
             writer.put("app/rate", 1)
             async with running("sync", node.url, "app/") as mirror:
                 CommandLine(node.url)("snapshot", "save", backup)
-                await_in_force(writer, "app/", writer.put("app/rate", 2).revision)
+                lost = writer.put("app/rate", 2).revision
+                await_in_force(writer, "app/", lost)
                 node.stop()
                 environ = {**node.environ, "DATA_DIR": str(tmp_path / "restored")}
                 env_file.write_text("".join(f"{name}={environ[name]}\n" for name in environ))
                 CommandLine(node.url)("snapshot", "restore", backup, "--env-file", str(env_file))
                 node.start(DATA_DIR=environ["DATA_DIR"])
-                await_in_force(writer, "app/", writer.put("elsewhere", 1).revision)
+                await_in_force(writer, "app/", lost + 1)
                 assert mirror.current == Settings(1)
                 assert is_refused(writer, "app/")
 

@@ -151,7 +151,12 @@ async def test_only_readers_of_the_prefix_see_its_instances():
             [group] = (await api("GET /mirrors", user=user))["groups"]
             shown = group["name"], group["counts"], group["instances"]
             assert shown == ("an application", {"inForce": 1}, [])
-        assert (await api("GET /mirrors?prefix=s/", user="stranger"))["groups"] == []
+        for everything in ("", "?prefix="):
+            assert (await api(f"GET /mirrors{everything}", user="stranger"))["groups"] == []
+        denied = await api.send("GET /mirrors?prefix=s/", user="stranger")
+        assert_documented("GET", b"/mirrors", denied)
+        assert denied.status == 403
+        assert (await api.send("GET /mirrors?followers=accepted")).status == 400
         assert (await api.send("GET /mirrors?wait=51")).status == 400
 
 

@@ -114,14 +114,20 @@ def _verdict_summary(release: MirrorGroup) -> str:
 
 
 def rejection_lines(release: MirrorGroup, invocation: Invocation) -> Iterator[str]:
-    """Yield each rejected key, and then the reverts of only the changesets that have caused one."""
+    """Yield each rejected key, and then the commands that undo only what has caused one."""
     problems = release.problems[:REMARKS_MAX]
     for problem in problems:
         cause = f" (changeset {problem.changeset})" if problem.changeset else ""
         yield f"{problem.key} is rejected{cause}: {problem.text}"
     if more := len(release.problems) - len(problems):
         yield f"{ELLIPSIS} {more} more"
-    changesets = {problem.changeset for problem in problems}
+    changesets = set[int]()
+    for problem in problems:
+        key, revision = problem.key, problem.valid_revision
+        if revision and (rollback := invocation.rollback([key], {}, revision, fits=True)):
+            yield f"To restore the last valid value of {key}: {rollback}"
+        else:
+            changesets.add(problem.changeset)
     for number in sorted(changesets - {0}, reverse=True):
         yield f"To undo changeset {number}: {invocation.revert(number)}"
     if 0 in changesets and "\0" not in release.prefix:  # An argument ends at a NUL.

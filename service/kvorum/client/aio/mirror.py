@@ -38,6 +38,7 @@ from kvorum.client.model import MISSING, Change, Duration
 from kvorum.client.recipes import Retries, current_worker, is_outage
 from kvorum.client.request import to_seconds
 from kvorum.client.wire import calls
+from kvorum.client.wire.cluster_tag import cluster_id_of
 from kvorum.client.wire.feeds import Pager
 from kvorum.schemas.verdicts import is_record
 
@@ -142,7 +143,9 @@ class MirrorWorker(Worker):
         self._quiet_s = 0.0
         self._is_read_wanted = False
         self._waiting: list[asyncio.Event] = []  # One for each call of catch_up().
-        self.tracker = ProgressTracker(state.validator)
+        self.tracker = ProgressTracker(
+            state.validator, lambda: cluster_id_of(executor.router.cluster.tag)
+        )
         self._instance: MirrorInstance | None = None
         if state.identity is not None:
             self._instance = MirrorInstance(
@@ -202,9 +205,10 @@ class MirrorWorker(Worker):
     def _note_publication(self) -> None:
         if self._instance is None or self._state.validated is None:
             return
-        keys, result, _accepted = self._state.validated
+        keys, result, accepted = self._state.validated
         warnings = [] if isinstance(result, Unchecked) else newest_first(result.warnings, keys)
-        self.tracker.validated(keys.revision, stuck_at(keys.revision, result), warnings)
+        stuck = stuck_at(keys.revision, result, 0 if accepted is None else accepted.keys.revision)
+        self.tracker.validated(keys.revision, stuck, warnings)
         self.on_publication()
 
     def _publish(self, result: Result[Any], copies: list[SavedKeys]) -> list[Callback]:

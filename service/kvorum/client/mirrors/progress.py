@@ -21,14 +21,24 @@ def bounded_text(text: str) -> str:
     return Remark("", text).for_display().text
 
 
-def stuck_at(revision: int, result: Result[Any]) -> Stuck | None:
-    """Return why keys with this result cannot take effect, or None if they can."""
+def stuck_at(revision: int, result: Result[Any], valid: int = 0) -> Stuck | None:
+    """Return why keys with this result cannot take effect, or None if they can.
+
+    ``valid`` is the revision of the last valid keys.
+    """
     if isinstance(result, Invalid):
         problems = first_remarks(result.problems)
-        return Stuck(InstanceState.REJECTS, revision, problems[0].text, problems)
+        return Stuck(InstanceState.REJECTS, revision, problems[0].text, problems, valid)
     if isinstance(result, Unchecked):
         return Stuck(InstanceState.CANNOT_CHECK, revision, bounded_text(result.reason))
     return None
+
+
+class _History(NamedTuple):
+    """The cluster of the last read, and the first revision that was read since its restore."""
+
+    cluster_id: str = ""
+    start: int = 0
 
 
 class _Received(NamedTuple):
@@ -51,11 +61,16 @@ class ProgressTracker:
     """Follows each change through its three stages: received, validated and applied.
 
     A different thread can report each stage, because each replaces one attribute.
+
+    ``cluster_id`` returns the ID of the client's cluster, which a restore changes. Keys from before
+    a restore are not in force, although none of the restored keys is newer.
     """
 
-    def __init__(self, validator: Validator[Any]) -> None:
+    def __init__(self, validator: Validator[Any], cluster_id: Callable[[], str]) -> None:
         self.on_change: Callable[[], None] = lambda: None
         self._validator = validator
+        self._cluster_id = cluster_id
+        self._history = _History()
         self._received = _Received()
         self._validated = _Validated()
         self._applied = _Applied()
@@ -67,6 +82,11 @@ class ProgressTracker:
 
     def read(self, revision: int, key_count: int) -> None:
         """Note that all keys were read."""
+        if (cluster_id := self._cluster_id()) != self._history.cluster_id:
+            self._history = _History(cluster_id, revision if self._history.cluster_id else 0)
+        self._receive(revision, key_count)
+
+    def _receive(self, revision: int, key_count: int) -> None:
         self._received = _Received(revision, key_count)
         self.on_change()
 
@@ -77,7 +97,7 @@ class ProgressTracker:
             return False
         deleted = sum(event.item is None for event in events)
         created = sum(event.item is not None and event.item.version == 1 for event in events)
-        self.read(change.revision, max(self._received.key_count + created - deleted, 0))
+        self._receive(change.revision, max(self._received.key_count + created - deleted, 0))
         return True
 
     def validated(self, revision: int, stuck: Stuck | None, warnings: Sequence[Remark]) -> None:
@@ -94,7 +114,9 @@ class ProgressTracker:
 
     def progress(self) -> Progress:
         applied, validated, received = self._applied, self._validated, self._received
-        is_lost = applied.revision > received.revision  # The cluster has been restored.
+        if self._history.cluster_id not in ("", self._cluster_id()):
+            return Progress(check_s=self._validator.check_s)
+        is_lost = not self._history.start <= applied.revision <= received.revision
         return Progress(
             revision=0 if is_lost else applied.revision,
             received=received.revision,

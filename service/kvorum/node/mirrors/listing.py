@@ -128,26 +128,32 @@ def _rejected_keys(instance: HeldInstance, machine: StateMachine) -> list[Reject
     """Name the changeset behind each problem: the last write of its key since the valid settings.
 
     If that key is unchanged, the problem lies in a combination, which the first change has broken.
+    If it has changed repeatedly, a revert of the last change may restore another invalid value.
     """
-    stuck, valid = instance.progress.stuck, instance.progress.revision
+    stuck = instance.progress.stuck
     assert stuck is not None, "only a stuck instance rejects"
+    valid = stuck.valid
     first = instance.changes.first_after(valid)
     is_first_known = first is not None and valid >= instance.changes.since
     rejected = []
     for problem in stuck.problems or [Remark(instance.prefix, stuck.text)]:
-        changeset = 0
+        shown = problem.for_display()
+        changeset = valid_revision = 0
         with suppress(Compacted, FutureRevision):
             keys = single_key(problem.key.encode())
             is_below = problem.key.startswith(instance.prefix)
-            writes = machine.history_of(keys).changes_of_key(0, 1) if is_below else []
+            history = machine.history_of(keys)
+            writes = history.changes_of_key(0, 2) if is_below else []
             if writes and writes[0].revision > valid:
                 changeset = _changeset_of(writes[0].revision, keys, machine)
+                is_repeated = len(writes) > 1 and writes[1].revision > valid
+                if is_repeated and valid >= history.oldest_revision and shown.key == problem.key:
+                    valid_revision = valid
             elif first is not None and is_first_known:
                 changeset = _changeset_of(
                     first.revision, prefix_range(instance.changes.prefix), machine
                 )
-        shown = problem.for_display()
-        rejected.append(RejectedKey(shown.key, shown.text, changeset))
+        rejected.append(RejectedKey(shown.key, shown.text, changeset, valid_revision))
     return rejected
 
 
@@ -336,7 +342,7 @@ def _visible(group: MirrorGroup, permissions: Permissions) -> MirrorGroup:
         return permissions.may_read(single_key(remark.key.encode()))
 
     # A changeset may be that of another key.
-    problems = [replace(each, changeset=0) for each in group.problems if is_readable(each)]
+    problems = [RejectedKey(each.key, each.text) for each in group.problems if is_readable(each)]
     warnings = list(filter(is_readable, group.warnings))
     return MirrorGroup(
         group.prefix, name, group.kind, group.counts, problems=problems, warnings=warnings

@@ -1,15 +1,18 @@
 """The names of records for people, and the identifiers that a write's response gives to them."""
 
+import re
 from collections.abc import Iterable
 from functools import lru_cache
 from hashlib import blake2b
 from typing import Final, NamedTuple
 
+from kvorum.errors import InvalidRequest
 from kvorum.schemas.verdicts import RecordName, parse_verdict_key, release_name
 
 HIDDEN_NAME: Final = "an application"
 """What a caller who may not read the whole prefix gets instead of a name."""
 EVERY_FOLLOWER: Final = "*"
+_ID: Final = re.compile(r"[0-9a-f]{10}")
 _FOLLOWERS_MAX: Final = 40
 """Beyond this many items, a response has ``EVERY_FOLLOWER``, which keeps its header small."""
 
@@ -50,7 +53,13 @@ class Followers(NamedTuple):
 
     @classmethod
     def decode(cls, text: str) -> Followers:
-        return cls(frozenset(filter(None, map(str.strip, text.split(",")))))
+        """Raise ``InvalidRequest`` for other text, which would select no mirror at all."""
+        items = frozenset(filter(None, map(str.strip, text.split(","))))
+        if not all(item == EVERY_FOLLOWER or _ID.fullmatch(item) for item in items):
+            raise InvalidRequest(
+                "followers must be values of the header Kvorum-Followers, joined by commas"
+            )
+        return cls(items)
 
     def concerns(self, prefix: str) -> bool:
         return not self.items or EVERY_FOLLOWER in self.items or follower_id(prefix) in self.items

@@ -5,7 +5,7 @@ from contextlib import ExitStack
 
 from kvorum.errors import FutureRevision, TooLarge
 from kvorum.mvcc.commands import Access
-from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import EVERYTHING, KeyRange, prefix_range, single_key
 from kvorum.node.access import Permissions
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.mirrors.instances import HeldInstance
@@ -46,6 +46,8 @@ class MirrorService:
         machine = self._context.machine
         self._context.restrictions.check()
         self._check_age()
+        if query.keys != EVERYTHING and not self._permissions.allows_some(query.keys):
+            self._permissions.check_keys(Access.READ, query.keys)  # No mirrors would mean success.
         if query.revision > machine.revision:
             await self._catch_up()
         if query.revision > machine.revision:

@@ -144,10 +144,32 @@ async def test_a_rejection_names_the_changeset_of_its_key_and_not_a_later_one():
         await shop.start_put("s/rate", TYPO, "skip", label=Label(typo.changeset))
         switch = (await shop.start_put("s/off", b"1", "skip")).revision
         problems = [Remark("s/rate", "no integer"), Remark("s/", "low exceeds high")]
-        instance.report(valid, switch, Stuck(State.REJECTS, switch, "invalid", problems))
+        instance.report(valid, switch, Stuck(State.REJECTS, switch, "invalid", problems, valid))
         [group] = (await shop.mirrors(switch)).groups
-        named = [(each.key, each.changeset) for each in group.problems]
-        assert named == [("s/rate", typo.changeset), ("s/", first.revision)]
+        named = [(each.key, each.changeset, each.valid_revision) for each in group.problems]
+        assert named == [("s/rate", typo.changeset, 0), ("s/", first.revision, 0)]
+
+
+@in_virtual_time
+async def test_a_rejection_does_not_name_a_valid_change_that_awaits_its_reload():
+    async with shop_of() as shop, instance_at(shop.holder) as instance:
+        switch = (await shop.start_put("s/off", b"1", "skip")).revision
+        bad = (await shop.start_put("s/low", b"9", "skip")).revision
+        instance.report(switch - 1, bad, Stuck(State.REJECTS, bad, "the check fails", [], switch))
+        [problem] = (await shop.mirrors(bad)).groups[0].problems
+        assert problem.changeset == bad
+
+
+@in_virtual_time
+async def test_a_key_with_two_typos_is_rolled_back_to_before_both():
+    async with shop_of() as shop, instance_at(shop.holder) as instance:
+        valid = shop.leader.revision
+        await shop.put("s/rate", TYPO, "skip")
+        last = (await shop.start_put("s/rate", b'"5o"', "skip")).revision
+        problems = [Remark("s/rate", "no integer")]
+        instance.report(valid, last, Stuck(State.REJECTS, last, "invalid", problems, valid))
+        [problem] = (await shop.mirrors(last)).groups[0].problems
+        assert (problem.changeset, problem.valid_revision) == (last, valid)
 
 
 @in_virtual_time

@@ -87,6 +87,15 @@ def test_status_names_the_rejected_key_and_its_changeset(node: Node) -> None:
     ]
 
 
+def test_a_key_that_has_changed_repeatedly_is_rolled_back_instead(node: Node) -> None:
+    group = shop_with(InstanceState.REJECTS, since_ms=LONG_AGO_MS)
+    group = replace(group, problems=[RejectedKey("shop/rate", "rate is invalid", 5, 3)])
+    node.mirrors_at = lambda _: Mirrors(Rollout.REJECTED, [group])
+    assert [note for note in notes_of(node) if note.startswith("To ")] == [
+        "To restore the last valid value of shop/rate: kvorum rollback shop/rate --to 3"
+    ]
+
+
 @pytest.mark.parametrize("is_old_node", [False, True])
 def test_status_names_an_old_release_and_its_rejection(node: Node, is_old_node: bool) -> None:
     node.mirrors_at = lambda _: Mirrors(Rollout.COMPLETE, [UNASKED])

@@ -77,6 +77,7 @@ class AskingNode:
 
     def __init__(self) -> None:
         self.revision = 1
+        self.cluster = ""
         self.values: dict[str, object] = {"rate": 1}
         self.rejections: dict[tuple[str, str], httpx.Response] = {}
         self.requests: list[tuple[str, str]] = []
@@ -88,6 +89,12 @@ class AskingNode:
         self._numbers = count(1)
 
     def __call__(self, request: httpx.Request) -> httpx.Response:
+        response = self._respond(request)
+        if self.cluster:
+            response.headers["Kvorum-Cluster"] = self.cluster
+        return response
+
+    def _respond(self, request: httpx.Request) -> httpx.Response:
         path = request.url.path
         self.requests.append((request.url.host, path))
         if (rejection := self.rejections.get(self.requests[-1])) is not None:

@@ -193,7 +193,7 @@ async def test_rejected_settings_are_reported_without_their_value(application: A
     await until(lambda: node.reports)
     progress = node.reports[0].progress
     assert (progress.revision, progress.received, progress.stuck.revision) == (1, 2, 2)
-    assert progress.stuck.state is InstanceState.REJECTS
+    assert (progress.stuck.state, progress.stuck.valid) == (InstanceState.REJECTS, 1)
     assert [problem.key for problem in progress.stuck.problems] == ["app/rate"]
     assert "hunter2" not in repr(progress)
     node.store(rate=3)
@@ -234,6 +234,19 @@ async def test_a_restored_cluster_gets_the_lower_revision(application: Applicati
     node.revision, node.values = 7, {"rate": "x"}
     await call(mirror.catch_up)
     await until(lambda: (0, 7) in revisions(node))
+
+
+async def test_keys_from_before_a_restore_are_not_in_force(application: Application) -> None:
+    node = application.node
+    node.cluster = "old:uid"
+    mirror = await application.start()
+    node.cluster, node.revision, node.values = "new:uid", 1000, {"rate": "x"}
+    node.streams[0].close()  # The watch has not noticed yet.
+    await until(lambda: revisions(node) == [(0, 0)])
+    await call(mirror.catch_up)
+    await until(lambda: revisions(node)[-1] == (0, 1000))
+    node.store(rate=2)
+    await until(lambda: revisions(node)[-1] == (1001, 1001))
 
 
 # --- Questions -------------------------------------------------------------------------------
