@@ -123,41 +123,41 @@ class Changes:
     def __init__(self, context: NodeContext) -> None:
         self._machine = context.machine
         self._now_s = context.clock.monotonic_s
-        self._by_prefix: dict[bytes, PrefixChanges] = {}
+        self.by_prefix: dict[bytes, PrefixChanges] = {}
         self._prefixes = Prefixes()
         self._read_revision = 0
 
     def acquire(self, prefix: bytes) -> PrefixChanges:
         """Follow a prefix until the matching :meth:`release`."""
         self.update()
-        changes = self._by_prefix.get(prefix)
+        changes = self.by_prefix.get(prefix)
         if changes is None:
-            changes = self._by_prefix[prefix] = PrefixChanges(prefix, self._machine, self._now_s())
-            self._prefixes.replace(self._by_prefix)
+            changes = self.by_prefix[prefix] = PrefixChanges(prefix, self._machine, self._now_s())
+            self._prefixes.replace(self.by_prefix)
         changes.users += 1
         return changes
 
     def release(self, changes: PrefixChanges) -> None:
         changes.users -= 1
         if not changes.users and not changes.is_lost:
-            del self._by_prefix[changes.prefix]
-            self._prefixes.replace(self._by_prefix)
+            del self.by_prefix[changes.prefix]
+            self._prefixes.replace(self.by_prefix)
 
     def update(self) -> None:
         """Read the events since the last call. A snapshot may have replaced them."""
         after, self._read_revision = self._read_revision, self._machine.revision
-        if not self._by_prefix or after == self._read_revision:
+        if not self.by_prefix or after == self._read_revision:
             return
-        now_s, prefixes = self._now_s(), self._prefixes
+        store, prefixes = self._machine.store, self._prefixes
         try:
-            while events := self._machine.store.events(after, _EVENTS_AT_ONCE):
+            while after < self._read_revision and (events := store.events(after, _EVENTS_AT_ONCE)):
                 after = events[-1].revision
                 for revision, key in prefixes.covered(events):
                     if not is_record_key(key):
                         for prefix in prefixes.above(key):
-                            self._by_prefix[prefix].add(revision, key, now_s)
+                            self.by_prefix[prefix].add(revision, key, self._now_s())
         except Compacted:
-            for changes in self._by_prefix.values():
+            for changes in self.by_prefix.values():
                 changes.is_lost = True
-            self._by_prefix.clear()
+            self.by_prefix.clear()
             prefixes.replace(())

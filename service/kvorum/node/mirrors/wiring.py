@@ -47,7 +47,8 @@ class RunningMirrors:
         self.directory.tick()
 
     def applied(self, _index: Index, _size_bytes: int, /) -> None:
-        self._changes.update()
+        if self._changes.by_prefix:
+            self._changes.update()
         if self.instances.by_ticket:
             self.instances.check_access()
             self.questions.dispatch_all()
