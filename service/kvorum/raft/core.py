@@ -280,6 +280,10 @@ class Core:
         """Return the voters that have joined, as far as this node's log shows."""
         return late_voters.joined_voters(self.state, self.state.membership.voters)
 
+    def late_voters(self) -> set[NodeId]:
+        """Return the voters that have yet to join, as far as this node's log shows."""
+        return late_voters.late_voters(self.state)
+
     def membership_at(self, index: Index) -> Membership:
         """Return the membership in effect at ``index``, which must not be below the log's base."""
         return self.state.memberships.at(index)

@@ -354,16 +354,17 @@ async def cluster_of(
     /,
     *,
     seed: int = 0,
+    started: int | None = None,
     **changes: object,
 ) -> AsyncIterator[NodeCluster]:
     """Run a cluster, and check on exit that no node has failed.
 
     ``changes`` override :data:`OPTIONS`. ``spans_of`` enables tracing. ``audit`` receives the
-    audit events of all nodes.
+    audit events of all nodes. ``started`` limits how many of the members start.
     """
     cluster = NodeCluster(size, spans_of, audit, seed, replace(OPTIONS, **changes))
     try:
-        await cluster.start()
+        await cluster.start(*cluster.ids[:started])
         yield cluster
         cluster.check()
     finally:

@@ -76,6 +76,10 @@ class NodeContext:
         """Return the voters that have joined, as an election counts them."""
         return self.core.joined_voters()
 
+    def late_voters(self) -> set[NodeId]:
+        """Return the initial voters without which the cluster has formed, until they join."""
+        return self.core.late_voters()
+
     def is_sole_voter(self) -> bool:
         """Return whether this node alone is a quorum, so that no other must have its data."""
         membership = self.core.membership

@@ -177,7 +177,11 @@ class Exchange:
         self._handlers[kind] = handler
 
     def peers(self) -> tuple[NodeId, ...]:
-        return tuple(self._context.raft.membership.peers_of(self.node))
+        """Return the other members that can have instances. One that has never started has none."""
+        context = self._context
+        absent = {voter for voter in context.late_voters() if not context.peers.level_max_of(voter)}
+        peers = context.raft.membership.peers_of(self.node)
+        return tuple(peer for peer in peers if peer not in absent)
 
     def is_old(self, member: NodeId) -> bool:
         """Return whether a peer runs a release that knows no instances."""
