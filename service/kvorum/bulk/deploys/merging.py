@@ -152,7 +152,10 @@ class Deploy:
         return reconciler.revisions[-1]
 
     def _lost_race(self, reconciler: Reconciler, plan: Plan) -> MergeConflict:
-        """Record which keys were written, and find those that another client has changed."""
+        """Record which keys were written, and find the others that another client has changed.
+
+        A key that was edited after this deploy wrote it is no conflict: the next deploy keeps it.
+        """
         written = reconciler.changes
         file = dict(self._earlier.file)
         for change in written:
@@ -160,7 +163,8 @@ class Deploy:
         if not self._stored.set(self._base_after(file, written) if written else self._base):
             return conflicts.overtaken(self._scope)
         now = reconciler.plan()
-        planned = plan.changed_revisions
+        done = {change.key for change in written}
+        planned = {key: old for key, old in plan.changed_revisions.items() if key not in done}
         raced = [
             change
             for change in (*now.changes, *now.leased_changes)

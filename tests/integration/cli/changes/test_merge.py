@@ -426,6 +426,24 @@ def test_a_race_after_the_first_transaction_reports_the_writes(
     assert team.stored == {"a": 1, "b": 9}
 
 
+def test_a_key_that_is_edited_after_the_deploy_wrote_it_is_no_conflict(
+    team: Team, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def edit() -> None:
+        team.edit("a", 8)
+        team.edit("b", 9)
+
+    monkeypatch.setattr(reconciling, "CHANGES_MAX", 1)
+    team.merge({"a": 1, "b": 1})
+    file: Values = {"a": 2, "b": 2}
+    with before_write(3, edit):
+        commands = team.conflicts(file)
+    assert list(commands) == ["b"]
+    team.paste(commands["b"].replace("<VALUE>", "2"))
+    team.merge(file)
+    assert team.stored == {"a": 8, "b": 2}
+
+
 def test_a_file_beyond_the_limit_has_no_base(team: Team, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(merging, "KEYS_MAX", 1)
     team.merge({"a": 1})
