@@ -6,6 +6,7 @@ import sys
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from itertools import product
+from pathlib import Path
 
 import httpx
 import pytest
@@ -50,11 +51,20 @@ def is_connected(mixed: MixedCluster, prefix: str) -> list[bool | None]:
 
 
 @contextmanager
-def application(mixed: MixedCluster, node: int, *, is_old: bool) -> Iterator[str]:
-    """Run a mirror of a prefix of its own, and yield that prefix."""
+def application(
+    mixed: MixedCluster, node: int, *, is_old: bool, directory: Path | None = None
+) -> Iterator[str]:
+    """Run a mirror of a prefix of its own, and yield that prefix.
+
+    With a ``directory`` for its files, it is `kvorum mirror`.
+    """
     url, prefix = mixed.pods.url(node), f"{'old' if is_old else 'new'}-on-{node}/"
     CommandLine(url)("put", f"{prefix}rate", "1")
     words = [sys.executable, "-c", APPLICATION, url, prefix]
+    if directory is not None:
+        file = directory / f"{prefix.rstrip('/')}.json"
+        words = [sys.executable, "-m", "kvorum.cli.main", "mirror", prefix, str(file)]
+        words += ["--endpoint", url, "--check", '! grep -q \'"x"\' "$KVORUM_FILE"']
     environ = environ_of(mixed, is_old=is_old)
     with subprocess.Popen(words, env=environ, stdin=subprocess.PIPE) as process:
         try:
@@ -104,6 +114,20 @@ def test_every_mix_during_an_upgrade(mixed: MixedCluster) -> None:
     stopped = f"old-on-{OLD_NODE}/"
     eventually("it has stopped", lambda: is_connected(mixed, stopped) == [False])
     assert "seems to have stopped" in kvorum("put", f"{stopped}rate", "4").err
+
+
+def test_file_mirrors_during_an_upgrade(mixed: MixedCluster, tmp_path: Path) -> None:
+    mixed.start_upgrade([NEW_NODE], leader=OLD_LEADER)
+    for is_old in (True, False):
+        with application(mixed, NEW_NODE, is_old=is_old, directory=tmp_path) as prefix:
+            key, file = f"{prefix}rate", tmp_path / f"{prefix.rstrip('/')}.json"
+            for node in (OLD_NODE, NEW_NODE):
+                kvorum = CommandLine(mixed.pods.url(node))
+                kvorum("put", key, "x", code=7 if is_old or node == OLD_NODE else 1)
+                assert '"x"' not in file.read_text()
+                kvorum("put", key, "2")
+                assert old_put(mixed, node, key, "x") == 1, (prefix, node)
+                assert old_put(mixed, node, key, "3") == 0, (prefix, node)
 
 
 def test_an_old_mirror_after_the_upgrade(mixed: MixedCluster) -> None:
