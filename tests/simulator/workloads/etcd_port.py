@@ -18,6 +18,7 @@ from kvorum.etcd.errors import EtcdError
 from kvorum.etcd.leader import WaitLimits
 from kvorum.etcd.server import services
 from kvorum.etcd.txn import RequestLimits
+from kvorum.mvcc.format_level import BEGIN_LEVEL
 from kvorum.net.http2.calls import CallFailed, Handlers, Metadata, Status
 from tests.simulator.history import WrongAnswer
 from tests.simulator.sim_clients import Line
@@ -186,6 +187,9 @@ class EtcdPort:
         if not cluster.running:
             raise EtcdError.NO_LEADER.error()
         served_by = node or random.choice(cluster.running)
+        if not served_by.machine.revision and served_by.machine.level < BEGIN_LEVEL:
+            # The call would create the first revision. Only `Upgrade` serves below its level.
+            raise EtcdError.NO_LEADER.error()
         metadata = {"hasleader": "true"} if random.random() < 0.3 else {}
         for user in cluster.users:
             if isinstance(user, Warden) and user.root_token:
