@@ -3,7 +3,14 @@
 from uvicorn._types import ASGISendEvent
 from uvicorn.protocols.utils import ClientDisconnected
 from uvicorn.protocols.websockets.websockets_sansio_impl import WebSocketsSansIOProtocol
+from websockets import http11
 from websockets.frames import Frame
+
+from kvorum.app.http_protocol import HEAD_BYTES_MAX
+
+# HttpProtocol has already limited the handshake. The library would also reject a line above 8 KiB,
+# such as a browser's cookies or an OIDC token, and it has no option for that on a connection.
+http11.MAX_LINE_LENGTH = http11.MAX_NUM_HEADERS = HEAD_BYTES_MAX
 
 
 class WebSocketProtocol(WebSocketsSansIOProtocol):

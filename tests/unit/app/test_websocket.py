@@ -95,3 +95,14 @@ async def test_the_parser_is_freed_without_a_collection(session: Session, last: 
         assert parser() is None
     finally:
         gc.enable()
+
+
+@pytest.mark.parametrize(
+    "headers", [b"cookie: " + b"x" * 100_000 + b"\r\n", b"a: b\r\n" * 1000], ids=["long", "many"]
+)
+async def test_a_handshake_may_be_as_large_as_any_other_request(headers: bytes) -> None:
+    opened = Session()
+    opened.protocol.data_received(HANDSHAKE.removesuffix(b"\r\n") + headers + b"\r\n")
+    await soon(lambda: opened.transport.written)
+    await opened.disconnect()
+    assert opened.transport.written.startswith(b"HTTP/1.1 101 ")
