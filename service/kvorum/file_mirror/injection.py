@@ -17,7 +17,7 @@ Only characters that the first run has printed are replaced. So a template can s
 """
 
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Mapping
 from itertools import chain, repeat
 
 from kvorum.bulk.settings_types.documents import Document, json_text
@@ -31,6 +31,19 @@ _MARK = re.compile(f"[{chr(_MARKS[0])}-{chr(_MARKS[-1])}]")
 def neutralized(text: str) -> str:
     """Return what ``tojson`` and ``safe`` print in a probe."""
     return SPECIAL.sub("_", _MARK.sub("_", text))
+
+
+def marks_for(document: Document, paths: Iterable[KeyPath]) -> dict[KeyPath, str]:
+    """Give each path a character that the document does not contain."""
+    taken = set(_MARK.findall(json_text(document.settings)))
+    # Marks repeat only if too few are unused. That can add culprits, but hides none.
+    unused = (mark for mark in map(chr, _MARKS) if mark not in taken)
+    return dict(zip(paths, chain(unused, repeat(chr(_MARKS[0]))), strict=False))
+
+
+def marked_paths(marks: Mapping[KeyPath, str], output: str) -> list[KeyPath]:
+    found = set(_MARK.findall(output))
+    return [path for path, mark in marks.items() if mark in found]
 
 
 class Probe:
@@ -51,11 +64,7 @@ class Probe:
 
     def settings(self) -> object:
         """Return the marked copy of the document's settings."""
-        taken = set(_MARK.findall(json_text(self._document.settings)))
-        # Marks repeat only if too few are unused. That can add culprits, but hides none.
-        unused = (mark for mark in map(chr, _MARKS) if mark not in taken)
-        marks = chain(unused, repeat(chr(_MARKS[0])))
-        self._marks = dict(zip(self.suspects, marks, strict=False))
+        self._marks = marks_for(self._document, self.suspects)
         for path, mark in self._marks.items():
             self._name_marks |= {path[: depth + 1]: mark for depth in range(len(path))}
         return self._marked(self._document.settings, (), "")
@@ -81,8 +90,7 @@ class Probe:
 
     def culprits(self, output: str) -> list[KeyPath]:
         """Return the suspects whose marks are in the output for :meth:`settings`."""
-        found = set(_MARK.findall(output))
-        return [path for path, mark in self._marks.items() if mark in found]
+        return marked_paths(self._marks, output)
 
 
 def _texts(value: object) -> Iterator[str]:

@@ -33,6 +33,7 @@ from jinja2.visitor import NodeTransformer
 from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX
 from kvorum.bulk.settings_types.documents import json_text
 from kvorum.client.typed_settings.readings import BOOLEANS
+from kvorum.file_mirror.containers import marks_within
 
 _LINE_BREAK = re.compile("[\0\n\v\f\r\x85\u2028\u2029]")
 _UNESCAPED_IN_JSON = re.compile("[\x85\u2028\u2029]")
@@ -245,7 +246,10 @@ def _printed(context: Context, value: object) -> str:
 
 
 def _text(value: object) -> str:
-    return value if isinstance(value, str) else _json(value)
+    if isinstance(value, str):
+        return value
+    marks = marks_within(value)
+    return marks + _json(value) + marks
 
 
 def _json(value: object, indent: int = 0) -> str:

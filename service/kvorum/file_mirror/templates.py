@@ -5,7 +5,7 @@ Jinja2's messages can quote a value, so a problem names only a line and a kind o
 
 import re
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection
 from pathlib import Path
 from traceback import walk_tb
 from typing import NamedTuple
@@ -17,6 +17,7 @@ from jinja2.exceptions import SecurityError
 from kvorum.bulk.formats.entries import SETTINGS_BYTES_MAX
 from kvorum.bulk.settings_types.documents import Document, InvalidSettings
 from kvorum.client.typed_settings.key_tree import KeyPath
+from kvorum.file_mirror.containers import ContainerProbe
 from kvorum.file_mirror.injection import SPECIAL, Probe, neutralized
 from kvorum.file_mirror.template_language import Misuse, compiled, generate
 from kvorum.schemas.verdicts import Remark
@@ -57,17 +58,27 @@ class Template:
         raise InvalidOption(printable(f"cannot use the template {path}: {reason}"))
 
     def render(
-        self, document: Document, registrations: Iterable[KeyPath], *, probes: bool
+        self, document: Document, registrations: Collection[KeyPath], *, probes: bool
     ) -> tuple[str, list[KeyPath]]:
         """Return the text and its unsafe registrations, or raise ``InvalidSettings``.
 
-        Without ``probes``, all are unsafe that have a special character which was printed.
+        Without ``probes``, all are unsafe that have a special character which was printed, and
+        all objects and lists if one of them was printed.
         """
         output = self._output(self._template, document, document.settings)
         probe = Probe(document, registrations, set(output.special))
-        if probes and probe.suspects:
-            return output.text, self._unsafe(document, probe)
-        return output.text, probe.suspects
+        unsafe = self._unsafe(document, probe) if probes and probe.suspects else probe.suspects
+        if output.special and not unsafe:
+            containers = ContainerProbe(document, registrations)
+            unsafe = self._printed_containers(document, containers)
+            if unsafe and not probes:
+                unsafe = containers.suspects
+        return output.text, unsafe
+
+    def _printed_containers(self, document: Document, probe: ContainerProbe) -> list[KeyPath]:
+        if not probe.suspects:
+            return []
+        return probe.culprits(self._output(self._for_probes, document, probe.settings()).text)
 
     def _unsafe(self, document: Document, probe: Probe) -> list[KeyPath]:
         try:
