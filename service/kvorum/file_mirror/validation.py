@@ -9,7 +9,8 @@ but prove nothing else.
 A key with a granted lease is a *registration*, and every other key is a setting. No node asks about
 a registration, and one faulty backend must not stop the others from being listed. So an invalid one
 is left out, with a warning. If one fails with new settings, but is valid with the last valid ones,
-the new settings are at fault.
+the new settings are at fault. Of two that fail only together, the older one stays, so a new mirror
+agrees with those that saw them arrive.
 
 A check that does not finish rejects no setting. With new registrations, it is stopped once it takes
 much longer than usual, and the registrations that cause this are left out.
@@ -333,14 +334,15 @@ class Judge:
             start = self._remembered(self._confirm(start if is_hidden else attempt, self._valid))
             if start.problems:
                 return start, warnings
-        rest = list(_without(suspects, start.items).values())
+        rest = _oldest_first(_without(suspects, start.items))
         return self._add(start, rest, warnings), warnings
 
     def _valid_part(self, items: _Items, suspects: _Items) -> _Attempt:
         """Find valid keys with at most one suspect. Otherwise prefer a failure of the check."""
         others = _without(items, suspects)
-        newest = sorted(suspects.values(), key=lambda item: -item.mod_revision)
-        lone = [{item.key: item} for item in newest[:_LONE_REGISTRATIONS_MAX]]
+        oldest, *later = _oldest_first(suspects)
+        tried = [oldest, *reversed(later)]  # If the oldest has become invalid, its peers may too.
+        lone = [{item.key: item} for item in tried[:_LONE_REGISTRATIONS_MAX]]
         failures = []
         for added in ({}, *lone):
             if not (attempt := self._attempt(others | added)).problems:
@@ -454,6 +456,10 @@ def _never() -> bool:
 
 def _is_same(item: KeyValue, other: KeyValue | None) -> bool:
     return other is not None and (item.raw, item.content_type) == (other.raw, other.content_type)
+
+
+def _oldest_first(items: _Items) -> list[KeyValue]:
+    return sorted(items.values(), key=lambda item: item.mod_revision)
 
 
 def _settings_of(items: _Items) -> _Items:

@@ -164,6 +164,19 @@ def test_exactly_the_invalid_registrations_are_left_out(needs_a_server: bool) ->
         assert left_out(checked) == {name for name, value in present.items() if value == "bad"}
 
 
+@pytest.mark.parametrize("allows_empty", [False, True])
+def test_of_registrations_that_exclude_each_other_a_new_mirror_keeps_the_older(
+    tmp_path: Path, allows_empty: bool
+) -> None:
+    (path := tmp_path / "t.j2").write_text("{{ settings.values() | sort | join(' ') }}")
+    judge = Judge(Renderer("app/", Template(path), allows_empty=allows_empty), None)
+    written = [("a", b'"3"', 9), ("b", b"1", 5), ("c", b"2", 6)]
+    result = judge.validate(
+        KeyValue(f"app/{name}", raw, revision, revision, 1, "7") for name, raw, revision in written
+    )
+    assert (result.value, [warning.key for warning in result.warnings]) == (b"1 2", ["app/a"])
+
+
 def test_a_key_with_its_own_ttl_is_a_setting(bench: Bench) -> None:
     assert outcome(bench.validate("first", lease="ttl-1", a="bad")) == "rejected"
 
