@@ -145,8 +145,8 @@ export function MirrorProblems({ prefix, reading }: { prefix: string; reading: R
   const reverted = useSignal(0);
   const searched = useSignal<string | null>(null);
   const groups = reading.mirrors?.groups.filter(isTroubled) ?? [];
-  const remedy = (group: Group, { changeset }: RejectedKey) =>
-    changeset ? (
+  const remedy = (group: Group, { changeset, validRevision }: RejectedKey) =>
+    changeset && !validRevision ? (
       mayWriteBelow(group.prefix) && (
         <button type="button" class="link" disabled={!isLive.value} onClick={() => (reverted.value = changeset)}>
           Revert {changeset}…

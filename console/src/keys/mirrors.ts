@@ -42,6 +42,8 @@ export interface Instance {
 export interface RejectedKey extends Remark {
   /** The change that has caused the rejection, or 0 if that is unknown. */
   changeset: number;
+  /** Set if the key has changed repeatedly since then, so that one revert may not repair it. */
+  validRevision?: number;
 }
 
 /** The instances of one release of an application, or the plain mirrors of one user. */

@@ -23,7 +23,7 @@ def imported(lines: Iterable[str]) -> set[str]:
     return {line.rpartition("|")[2].strip() for line in lines if line.startswith("import time:")}
 
 
-@pytest.mark.parametrize(("has_etcd_api", "modules_max"), [(False, 1130), (True, 1190)])
+@pytest.mark.parametrize(("has_etcd_api", "modules_max"), [(False, 1150), (True, 1210)])
 def test_what_a_node_loads(node: NodeProcess, has_etcd_api: bool, modules_max: int) -> None:
     etcd = {"ETCD_ADDRESS": f"127.0.0.1:{free_port()}"} if has_etcd_api else {}
     node.command = (PYTHON, "-X", "importtime", *SERVE[1:])

@@ -300,6 +300,17 @@ def test_a_reader_sees_a_standing_rejection_and_the_history(
     assert "Revert" not in page.text
 
 
+@pytest.mark.usefixtures("shop")
+def test_no_revert_is_offered_that_would_restore_an_earlier_typo(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    store_unchecked(root, KEY, "many")
+    store_unchecked(root, KEY, "more")
+    open_folder(page)
+    page.button("Find the change…")
+    assert "Revert" not in page.text
+
+
 @pytest.mark.usefixtures("settings")
 def test_a_release_without_instances_is_too_old_and_keeps_its_rejection(
     page: ConsolePage, root: httpx.Client, monkeypatch: pytest.MonkeyPatch
