@@ -95,7 +95,7 @@ class Target:
         self._read_attributes()
         with ExitStack() as stack:
             with open(path, "xb", opener=lambda name, flags: os.open(name, flags, 0o600)) as file:
-                stack.callback(path.unlink, missing_ok=True)
+                stack.callback(_remove_candidate, path)
                 with suppress(OSError):  # On a file system without locks, no start removes it.
                     stack.enter_context(_locked(path, is_exclusive=False))
                 file.write(content)
@@ -154,6 +154,14 @@ class Target:
         except FileNotFoundError:
             return ()
         return status.st_ino, status.st_size, status.st_mtime_ns, status.st_ctime_ns
+
+
+def _remove_candidate(path: Path) -> None:
+    """Remove a staged file, and the files that a killed check has named after it."""
+    path.unlink(missing_ok=True)
+    for left in path.parent.glob(f"{glob.escape(path.name)}*"):
+        with suppress(OSError):  # It is a directory, or another user's.
+            left.unlink()
 
 
 @contextmanager

@@ -268,3 +268,14 @@ def test_a_failed_write_keeps_the_file_and_is_repeated(
     program.run_until(6)
     assert (program.installer.revision_in_force, program.installer.stuck) == (1, None)
     assert program.reloads == [(6, b"new")]
+
+
+def test_what_a_cancelled_check_has_left_goes_with_its_candidate(tmp_path: Path) -> None:
+    target = Target(tmp_path / "up[1].conf")
+    with target.staged(b"") as other:
+        in_use = other.with_name(f"{other.name}.main")
+        in_use.touch()
+        with target.staged(b"") as candidate:
+            candidate.with_name(f"{candidate.name}.main").touch()
+        assert set(tmp_path.iterdir()) == {other, in_use}
+    assert list(tmp_path.iterdir()) == []
