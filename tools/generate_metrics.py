@@ -15,7 +15,7 @@ from tools.generated_files import ROOT, bring_up_to_date
 
 DOCUMENT = ROOT / "docs" / "reference" / "metrics.md"
 
-SERIES_MAX = 750
+SERIES_MAX = 800
 """The series limit per node in a five-node cluster under load, which a test enforces."""
 REQUEST_SERIES = 38
 ETCD_REQUEST_SERIES = 91

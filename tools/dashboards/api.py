@@ -202,7 +202,7 @@ _MIRRORS = (
         "were invalid already.",
         by("result", increase("kvorum_checks_total", "result")),
         Kind.BARS,
-        width=6,
+        width=8,
         no_data_text="none",
     ),
     Panel(
@@ -211,21 +211,27 @@ _MIRRORS = (
         by("instance", quantile(0.99, "kvorum_check_seconds", "instance")),
         unit="s",
         steps=above((1, RED)),
-        width=6,
+        width=8,
         no_data_text="no checks",
+    ),
+    Panel(
+        "Writes that wait for a check",
+        "A queue that stays long means that an application checks more slowly than clients write.",
+        by("instance", "kvorum_check_queue_length{@node}"),
+        width=8,
     ),
     Panel(
         "Running mirrors",
         "The instances that have their stream on each node. kvorum mirrors lists them.",
         by("instance", "kvorum_mirror_instances{@node}"),
-        width=6,
+        width=12,
     ),
     Panel(
         "Stuck or stale mirrors",
         "The instances that lack the stored settings. Normally none. See "
         "docs/runbooks/stuck-mirror.md.",
         by("application, state", "sum by (application, state) (kvorum_mirror_problems{@node})"),
-        width=6,
+        width=12,
         no_data_text="none",
     ),
 )

@@ -153,7 +153,8 @@ def test_every_documented_metric_is_there_and_no_other(nodes: ProcessCluster) ->
         "kvorum_token_expires_in_seconds",
         "kvorum_client_certificate_expires_in_seconds",
     }
-    documented -= {"kvorum_settings_rejections"}  # It has series only while settings are rejected.
+    # These have series only while an application has a problem.
+    documented -= {"kvorum_settings_rejections", "kvorum_mirror_problems"}
 
     def own() -> set[str]:
         found = set[str]().union(*(_with_series(_scrape(node)) for node in nodes.nodes))

@@ -35,6 +35,7 @@ MEANINGFUL = (
     Meaningful("ls --prefix '' --keys-only", "all keys", "a\n"),
     Meaningful("ls --start '' --end b --keys-only", "the first key", "a\n"),
     Meaningful("du ''", "all keys", " a\n"),
+    Meaningful("mirrors '' -o json", "all keys", '"groups"'),
     Meaningful("watch --prefix '' --from-revision 1 --changes 1", "all keys", "a = 1"),
     Meaningful("watch --start '' --end b --from-revision 1 --changes 1", "the first key", "a = 1"),
     Meaningful("history --prefix ''", "all keys", "+ a\n"),

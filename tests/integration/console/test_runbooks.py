@@ -56,7 +56,7 @@ def test_a_top_level_page_is_not_taken_for_a_runbook(page: ConsolePage) -> None:
     page.open("cluster", runbook="docs/getting-started/install")
     await_place(page, ROOT / "docs/getting-started/install.md")
     assert not [link for link in page.browser.execute_script(_LINKS) if "runbook=README" in link]
-    page.click("Verify their signatures")
+    page.click("Verify them")
     await_place(page, ROOT / "SECURITY.md", "verify-a-release")
 
 
@@ -69,7 +69,7 @@ def test_the_quarantine_runbook_leads_to_the_rare_cases_of_a_restore(page: Conso
     assert "--changes" in page.find("dialog ol pre").text
     assert page.browser.execute_script(_FITS)
 
-    page.click("the message's advice")
+    page.click("the reference")
     page.sees("but only if the other voters serve")
     page.click("restore")
     await_place(page, ROOT / "docs/how-to/restore.md", "restore-a-backup")

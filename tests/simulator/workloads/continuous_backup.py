@@ -11,8 +11,9 @@ from pathlib import Path
 from msgspec import Struct
 
 from kvorum.errors import Compacted, OutcomeUnknown, Rejected, SnapshotDamaged
-from kvorum.mvcc.changes import BatchHead, Received, Replay, decode_frame, encode_frame
+from kvorum.mvcc.changes import BatchHead, Received, Replay, decode_frame, encode_frame, frames_of
 from kvorum.mvcc.format_level import TEAMS_LEVEL
+from kvorum.mvcc.history.retained_frames import Authors
 from kvorum.mvcc.restore import Restore
 from kvorum.mvcc.state_machine import StateMachine
 from kvorum.node.service import KvService
@@ -107,6 +108,18 @@ class ContinuousBackup(Workload):
                 raise WrongAnswer(f"a restore to {until_ms} ms has a write of {appended_ms:.0f} ms")
 
 
+def _has_authors(chain: _Chain, revision: int) -> bool:
+    """Return False inside a batch at whose end no prefix is declared, which has no authors."""
+    begin = chain.base.revision
+    for batch in chain.batches:
+        frames = list(frames_of(memoryview(batch)))
+        end = next(frame.revision for frame in frames if isinstance(frame, BatchHead))
+        if begin < revision < end:
+            return any(isinstance(frame, Authors) for frame in frames)
+        begin = end
+    return True
+
+
 def _restore(oracle: Oracle, chain: _Chain, until_revision: int, until_ms: int) -> int:
     """Restore a chain as the first state of a new cluster, check it, and return its revision."""
     replay = Replay(chain.base, chain.base_ms, until_revision, until_ms)
@@ -118,10 +131,10 @@ def _restore(oracle: Oracle, chain: _Chain, until_revision: int, until_ms: int) 
         for block in frozen.blocks():
             restore.add(block)
     restored = restore.finish()
-    if machine.level >= TEAMS_LEVEL:
-        check_restored(oracle, restored, replay.revision, None)
-    else:
+    if machine.level < TEAMS_LEVEL:
         check_declarations(oracle, restored, chain.base.applied_index)
+    elif _has_authors(chain, replay.revision):
+        check_restored(oracle, restored, replay.revision, None)
     found = {
         key: Kept(r.value, r.create_revision, r.mod_revision, r.version, r.lease, r.content_type)
         for key, r in restored.store
