@@ -2546,12 +2546,7 @@ paths:
         required: false
         description: Has no effect. A node of 0.17.0 needs it to set `isConnected`.
         schema:
-          type:
-          - 'null'
-          - string
-          enum:
-          - 'true'
-          - null
+          type: string
       responses:
         '200':
           description: The verdicts of the applications that mirror the selected keys.

@@ -47,6 +47,5 @@ BREAKS: tuple[Break, ...] = (
 )
 
 UNNOTICEABLE: tuple[str, ...] = (
-    "GET /verdicts header X-Kvorum-Connections takes only",  # Only `true` was documented.
 )
 """The beginnings of differences in the surface that no program of the manual can notice."""

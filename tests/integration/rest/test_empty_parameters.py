@@ -113,8 +113,10 @@ EXAMPLES: dict[str, list[Request]] = {
     "listPastKeys": queries(*SELECTIONS, revision=3),
     "keyUsage": queries(*SELECTIONS),
     "listVerdicts": queries({}, *SELECTIONS[:2]),
+    "listMirrors": queries({}, *SELECTIONS[:2]),
     "watchKeys": queries(*SELECTIONS, fromRevision=1),
     "batch": bodies(*({"operations": [one]} for one in WRITES)),
+    "checkChange": bodies(*({"operations": [one]} for one in WRITES)),
     "txn": bodies(
         *({"compare": [one]} for one in COMPARISONS),
         *({"then": [one]} for one in WRITES + READS),
@@ -352,6 +354,10 @@ async def stores_no_bytes(operation: str, _place: Place, request: Request) -> No
     assert [item["valueBase64"] for item in items if item["key"] == "k"] == [""]
 
 
+async def is_accepted(operation: str, _place: Place, request: Request) -> None:
+    assert (await outcome_of(operation, request)).status == 200
+
+
 async def matches_no_bytes(operation: str, _place: Place, request: Request) -> None:
     assert (await outcome_of(operation, request)).body["succeeded"]
 
@@ -375,6 +381,9 @@ MEANINGS: dict[str, Check] = {
     "previewRevert query.values": as_if_true,
     # Selections, except those of deletes, grants and their revocations.
     "listVerdicts query.prefix": as_if_omitted,
+    "listMirrors query.prefix": as_if_omitted,
+    "listMirrors query.followers": as_if_omitted,
+    "listMirrors query.brief": as_if_true,
     **{f"{where}.prefix": selects_all_keys for where in OTHER_SELECTIONS},
     **{f"{where}.start": as_if_omitted for where in OTHER_SELECTIONS},
     **{f"{where}.end": as_if_omitted for where in OTHER_SELECTIONS},
@@ -396,6 +405,7 @@ MEANINGS: dict[str, Check] = {
     "getKey header.If-None-Match": as_if_omitted,
     "login body.name": as_if_omitted,
     "putKey* body.valueBase64": stores_no_bytes,
+    "checkChange body.*.put.valueBase64": is_accepted,
     "* body.*.put.valueBase64": stores_no_bytes,
     "txn body.compare.valueBase64": matches_no_bytes,
 }

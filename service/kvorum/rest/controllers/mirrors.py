@@ -6,7 +6,7 @@
 import asyncio
 from collections.abc import AsyncGenerator
 from functools import partial
-from typing import Annotated, Any, ClassVar, Final, Literal
+from typing import Annotated, Any, ClassVar, Final
 
 import msgspec
 from litestar import Controller, get, post
@@ -94,7 +94,7 @@ Brief = Annotated[
     bool, in_query("Name only five instances of each group, and none that is in force.")
 ]
 Connections = Annotated[
-    Literal["true"] | None,
+    str | None,
     in_header(CONNECTIONS_HEADER, "Has no effect. A node of 0.17.0 needs it to set `isConnected`."),
 ]
 

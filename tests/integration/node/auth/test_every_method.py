@@ -126,18 +126,17 @@ ELSEWHERE = frozenset(
         "previous",
         "txn_result",
         "cluster_load",
-        "verdicts",
         "find_changeset",
         "pin_changeset",
-        "connect_mirror",
+        "is_followed",
+        "records_to_ask",
     )
 )
 """``previous`` is authorized before the write, and ``txn_result`` by ``submit``.
 
-``cluster_load`` serves any user and hides keys, which ``rest/test_load.py`` checks. So does
-``verdicts``, which ``client/test_change_settings.py`` checks. A revert checks the keys of
-the changeset that it finds and pins, as ``rest/test_reverts.py`` shows. ``connect_mirror``
-ignores a user who may not write the verdict, as ``cli/changes/test_mirror.py`` checks.
+``cluster_load`` serves any user and hides keys, which ``rest/test_load.py`` checks. A revert checks
+the keys of the changeset that it finds and pins, as ``rest/test_reverts.py`` shows. ``is_followed``
+and ``records_to_ask`` only choose the path of a write, which is then authorized.
 """
 
 

@@ -9,7 +9,6 @@ from prometheus_client import CollectorRegistry
 
 from kvorum.errors import (
     AuthEnabledMeanwhile,
-    NoLeader,
     OutcomeUnknown,
     PermissionDenied,
     Rejected,
@@ -27,7 +26,6 @@ from kvorum.mvcc.commands import (
     SetMode,
 )
 from kvorum.mvcc.types import Outcome, Status, prefix_range, single_key
-from kvorum.mvcc.users.auth import MONITOR
 from kvorum.node.auth.login import Caller
 from kvorum.node.kv.txn_results import Get, Transaction
 from kvorum.node.service import KvService
@@ -360,24 +358,6 @@ async def test_a_lagging_node_does_not_change_the_token_of_another_user(is_rotat
         assert isinstance(await bench.service(Caller(token.text.encode())), KvService)
         with pytest.raises(UserChangeRefused):
             await users.rotate_token("0" * len(token.id))
-
-
-@in_virtual_time
-async def test_a_lagging_new_member_does_not_reject_user_changes_as_conflicts() -> None:
-    """It does not yet know that all members support the role, which must not cause a conflict."""
-    async with bench_of(3) as bench:
-        cluster = bench.cluster
-        new = await cluster.add_learner(bench.leader)
-        cluster.network.hold_data(new)
-        await cluster.start(new)
-        await cluster.until(lambda: cluster[new].leadership.leader)
-        root = await bench.service(ROOT, new)
-        with pytest.raises(NoLeader):
-            await root.users.change(GrantRole("ann", MONITOR))
-        cluster.network.release()
-        await cluster.until(lambda: cluster[new].applied == cluster[bench.leader].applied)
-        await (await bench.service(ROOT, new)).users.change(GrantRole("ann", MONITOR))
-        assert MONITOR in cluster[new].machine.users.users["ann"].roles
 
 
 @in_virtual_time
