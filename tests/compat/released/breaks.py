@@ -46,6 +46,5 @@ BREAKS: tuple[Break, ...] = (
     Break("Scripts that run `retention forget`"),
 )
 
-UNNOTICEABLE: tuple[str, ...] = (
-)
+UNNOTICEABLE: tuple[str, ...] = ()
 """The beginnings of differences in the surface that no program of the manual can notice."""

@@ -184,11 +184,7 @@ VERDICTS = (
             "check-gives-another-writes-answer",
             "every write of a group gets the answer about the first",
             ("checks",),
-            (
-                Edit(
-                    _Round, "answers_for", "results[position]", "results[0]"
-                ),
-            ),
+            (Edit(_Round, "answers_for", "results[position]", "results[0]"),),
         ),
         "which no instance has said",
     ),
