@@ -21,6 +21,7 @@ from kvorum.errors import KvorumError, OutcomeUnknown
 from kvorum.mvcc.commands import Compare, DeleteOp, Field, PutOp, Relation
 from kvorum.mvcc.types import Outcome, prefix_range
 from kvorum.node.api import CHECK_MODE, CheckedOutcome, MirrorsQuery, SettingsRejected
+from kvorum.node.mirrors.directory import EXPIRY_S
 from kvorum.node.service import KvService
 from kvorum.schemas.checks import Answer, CheckMode, CheckState, Edit, Question, StepResult
 from kvorum.schemas.instances import Hello, Progress, Ticket
@@ -35,6 +36,7 @@ _KEYS = [b"checked/%d" % number for number in range(4)]
 _COUNTER = b"checked/count"
 _TYPO = b'"typo'
 _DELAY_S = 0.002
+_POLL_S = 0.05
 
 type _Keys = dict[bytes, bytes]
 
@@ -111,6 +113,11 @@ class CheckedWrites(Workload):
         answering = asyncio.ensure_future(self._answer_at_once(session, home.node))
         await session.opened.wait()
         for node in self.cluster.running:
+            # Its link to the holder may still be opening, and the announcement follows that.
+            for _ in range(round(EXPIRY_S / _POLL_S)):
+                if node.service.is_followed(prefix.encode()):
+                    break
+                await asyncio.sleep(_POLL_S)
             value = b'%s %s"' % (_TYPO, self.new_id().encode())
             with suppress(SettingsRejected):
                 outcome = await node.service.put(self.new_id(), f"{prefix}a".encode(), value)
