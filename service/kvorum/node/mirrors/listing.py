@@ -45,6 +45,7 @@ MEMBER_WAIT_S: Final = 2.0
 _POLL_S_MIN: Final = 0.005
 _POLL_S_MAX: Final = 0.5
 _DEFERRED_MAX: Final = 256
+_ON_ITS_WAY: Final = frozenset((InstanceState.PENDING, InstanceState.WORKING))
 
 
 class MirrorsQuery(NamedTuple):
@@ -287,13 +288,9 @@ class Listing:
 
 
 def _is_worth_waiting(parts: list[HeldGroup]) -> bool:
-    """Return whether an instance may still report, or is working while others keep finishing."""
+    """Return whether an instance is on its way, and the change or another's finish is recent."""
     active = {part.prefix for part in parts if part.idle_s < WORKING_S}
-    return any(
-        InstanceState.PENDING in part.counts
-        or (InstanceState.WORKING in part.counts and part.prefix in active)
-        for part in parts
-    )
+    return any(part.prefix in active and not _ON_ITS_WAY.isdisjoint(part.counts) for part in parts)
 
 
 def _by_group(parts: list[HeldGroup]) -> list[list[HeldGroup]]:

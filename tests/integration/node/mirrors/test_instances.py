@@ -94,6 +94,21 @@ async def test_only_the_first_writer_waits_for_a_silent_instance(checks, rollout
 
 
 @in_virtual_time
+async def test_a_series_of_new_silent_instances_cannot_hold_a_writer():
+    async with shop_of() as shop, instance_at(shop.holder), AsyncExitStack() as stack:
+
+        async def keep_connecting():
+            for _ in range(30):
+                await asyncio.sleep(SILENT_S - 1)
+                await stack.enter_async_context(instance_at(shop.holder, progress=Progress()))
+
+        connecting = asyncio.create_task(keep_connecting())
+        found, seconds = await after_put(shop)
+        assert (found.rollout, seconds) == (Rollout.INCOMPLETE, pytest.approx(WORKING_S, abs=0.7))
+        await connecting
+
+
+@in_virtual_time
 @pytest.mark.parametrize(
     ("finish_s", "rollout", "waited_s"),
     [((30, 60, 90), Rollout.COMPLETE, 90), ((10, 20, 200), Rollout.INCOMPLETE, 20 + WORKING_S)],
