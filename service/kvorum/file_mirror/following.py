@@ -31,13 +31,19 @@ class FileValidator(Validator[bytes]):
     def __init__(self, judge: Judge, validate: Validate, items: Mapping[str, KeyValue]) -> None:
         self._judge = judge
         self._validate = validate
-        self._items = items
+        self._items = dict(items)
 
     @override
-    def updated(self, changes: Mapping[str, KeyValue | None]) -> FileValidator:
-        merged = {**self._items, **changes}
-        items = {key: item for key, item in merged.items() if item is not None}
-        return FileValidator(self._judge, self._validate, items)
+    def copy(self) -> FileValidator:
+        return FileValidator(self._judge, self._validate, self._items)
+
+    @override
+    def update(self, changes: Mapping[str, KeyValue | None]) -> None:
+        for key, item in changes.items():
+            if item is None:
+                self._items.pop(key, None)
+            else:
+                self._items[key] = item
 
     @override
     def validate(

@@ -30,21 +30,21 @@ class Answers:
         self.failure = ""
         self._empty = empty
         self._stored: dict[str, KeyValue] = {}
-        # Each validator is derived from the last one, which has prepared all unchanged keys.
-        self._last = empty
-        self._unseen: Changes = {}  # The stored changes that it lacks.
-        self._proposed: Changes = {}  # The changes that it has, and that may not be stored.
+        self._proposed: Changes = {}  # The changes of the last question, which may not be stored.
+        # With its pending changes, the validator has the stored keys and the proposed changes.
+        self._validator = empty.copy()
+        self._pending: Changes = {}
 
     def take_stored(self, question: Question) -> None:
         """Apply the stored changes of a question. Call it for each, even for an expired one."""
         if question.is_whole:
             self._stored = {}
-            self._last = self._empty
-            self._unseen = {}
             self._proposed = {}
+            self._validator = self._empty.copy()
+            self._pending = {}
         for key, item in _changes_of(question.stored).items():
-            self._unseen[key] = item
-            self._proposed.pop(key, None)
+            if self._proposed.pop(key, MISSING) != item:  # Most are the last question's writes.
+                self._pending[key] = item
             if item is None:
                 self._stored.pop(key, None)
             else:
@@ -52,39 +52,44 @@ class Answers:
 
     def is_slow(self, question: Question) -> bool:
         """Return whether the answer is expected to take longer than ``QUICK_S``."""
-        edit_count = len(self._unseen) + len(self._proposed) + len(question.steps[0])
+        edit_count = len(self._pending) + len(self._proposed) + len(question.steps[0])
         return self._empty.check_s > SLOW_S or edit_count > _QUICK_EDITS_MAX
 
     def results(self, question: Question) -> list[StepResult]:
         """Validate the steps in order, until ``QUICK_S`` has been spent."""
         self.failure = ""
+        self._pending |= {key: self._stored.get(key) for key in self._proposed}
+        self._proposed = {}
         deadline_s = lease_clock() + QUICK_S
         results: list[StepResult] = []
-        earlier: Changes = {}
-        before: Result[Any] | None = None  # The result for the stored keys with ``earlier``.
+        before: Result[Any] | None = None  # The result without the current step.
         for edits in question.steps:
             changes = _changes_of(edits)
-            after = self._validate(earlier | changes)
+            undo = {key: self._proposed.get(key, self._stored.get(key)) for key in changes}
+            after = self._validate(changes)
             if isinstance(after, Invalid) and before is None:
-                before = self._validate(earlier)
+                before = self._validate(undo)
+                self._propose(changes)
             results.append(_step_result(before, after, changes))
+            if results[-1].state is CheckState.REFUSED:
+                self._propose(undo)
+            else:
+                before = after
             if lease_clock() >= deadline_s:
                 break
-            if results[-1].state is not CheckState.REFUSED:
-                earlier |= changes
-                before = after
         return results
 
+    def _propose(self, changes: Changes) -> None:
+        self._proposed |= changes
+        self._pending |= changes
+
     def _validate(self, changes: Changes) -> Result[Any]:
-        """Validate the stored keys with these changes."""
-        proposed = self._proposed
-        undone = {key: self._stored.get(key) for key in proposed if key not in changes}
-        new = {key: item for key, item in changes.items() if proposed.get(key, MISSING) is not item}
+        """Add to the proposed changes, and validate the stored keys with all of them."""
+        self._propose(changes)
         try:
-            self._last = self._last.updated(self._unseen | undone | new)
-            self._unseen = {}
-            self._proposed = changes.copy()
-            result = self._last.validate(is_question=True)
+            self._validator.update(self._pending)
+            self._pending = {}
+            result = self._validator.validate(is_question=True)
         except (Exception, SystemExit) as error:  # noqa: BLE001 - no proposal may end the program
             raise_interruption(error)
             result = Unchecked(f"the validation raised {type(error).__name__}")

@@ -121,7 +121,7 @@ class MirrorState[T]:
         self._default = default
         self._heartbeat_s = whole_seconds(heartbeat_s)
         self._cache = cache
-        self._stored = validator  # With the keys as of ``_read_revision``.
+        self._stored = validator.copy()  # With the keys as of ``_read_revision``.
         self._items: dict[str, KeyValue] = {}  # The same keys, if anything needs them.
         self._keeps_items = cache is not None or record is not None or is_deferred
         self._read_revision = 0
@@ -227,10 +227,12 @@ class MirrorState[T]:
             self._read_revision = changes[-1].revision
             return []
         written = {event.key: event.item for _revision, event in events}
-        changed = self._stored.updated(written)
-        result = self._validate(changed)
         first, last = events[0][0], events[-1][0]
-        if self.error is None and isinstance(result, Invalid) and first != last:
+        may_split = self.error is None and first != last
+        changed = self._stored.copy() if may_split else self._stored
+        changed.update(written)
+        result = self._validate(changed)
+        if may_split and isinstance(result, Invalid):
             return None
         if self.error is None:
             # The keys were valid until now. Their own revision may have been compacted long ago.

@@ -25,7 +25,7 @@ class _LastDuration:
 class TypeValidator(Validator[Any]):
     """Builds a ``kind`` from the keys, or nested dictionaries if that is None.
 
-    A validation reuses the work of those from which its validator was derived.
+    A validation reuses the work of earlier ones, also of those before a copy.
     """
 
     def __init__(self, fields: Fields, kind: Any, last: _LastDuration | None = None) -> None:
@@ -34,11 +34,13 @@ class TypeValidator(Validator[Any]):
         self._last = last or _LastDuration()
 
     @override
-    def updated(self, changes: Mapping[str, KeyValue | None]) -> TypeValidator:
-        fields = self._fields.copy(self._kind)
+    def copy(self) -> TypeValidator:
+        return TypeValidator(self._fields.copy(self._kind), self._kind, self._last)
+
+    @override
+    def update(self, changes: Mapping[str, KeyValue | None]) -> None:
         for key, item in changes.items():
-            fields.set(key, item)
-        return TypeValidator(fields, self._kind, self._last)
+            self._fields.set(key, item)
 
     @override
     def validate(
@@ -90,14 +92,17 @@ class RememberingValidator(Validator[Any]):
         self._memory = memory or _Memory()
 
     @override
-    def updated(self, changes: Mapping[str, KeyValue | None]) -> RememberingValidator:
-        content = self._content.copy()
+    def copy(self) -> RememberingValidator:
+        return RememberingValidator(self._inner.copy(), self._content.copy(), self._memory)
+
+    @override
+    def update(self, changes: Mapping[str, KeyValue | None]) -> None:
         for key, item in changes.items():
             if item is None:
-                content.pop(key, None)
+                self._content.pop(key, None)
             else:
-                content[key] = item.raw, item.content_type
-        return RememberingValidator(self._inner.updated(changes), content, self._memory)
+                self._content[key] = item.raw, item.content_type
+        self._inner.update(changes)
 
     @override
     def validate(
@@ -129,4 +134,4 @@ class RememberingValidator(Validator[Any]):
     def _known(self, result: Result[Any], lasts_s: float) -> _Known | None:
         if not isinstance(result, Valid) or result.other_keys or self.check_s <= SLOW_S:
             return None
-        return _Known(self._content, result, lease_clock() + lasts_s)
+        return _Known(self._content.copy(), result, lease_clock() + lasts_s)

@@ -52,14 +52,24 @@ type Result[T] = Valid[T] | Invalid | Unchecked
 class Validator[T](ABC):
     """Some keys below a prefix, which can be validated as a ``T``.
 
-    A mirror is given a validator without keys, and derives all others from it. The keys of a
-    validator never change, so a validation has no effect on the mirror. The stored keys and the
-    questions of a node are validated in different threads, possibly at the same time.
+    A mirror is given a validator without keys, and copies all others from it. The stored keys and
+    the questions of a node have one each, so a question has no effect on the mirror. Each validator
+    belongs to one thread, but its copies may be in use at the same time.
     """
 
     @abstractmethod
+    def copy(self) -> Validator[T]:
+        """Return a validator with the same keys, which takes time in proportion to their number."""
+
+    @abstractmethod
+    def update(self, changes: Mapping[str, KeyValue | None]) -> None:
+        """Change the keys. None deletes a key. Earlier results stay as they are."""
+
     def updated(self, changes: Mapping[str, KeyValue | None]) -> Validator[T]:
-        """Return a validator with these changes to the keys. None deletes a key."""
+        """Return a copy with these changes."""
+        other = self.copy()
+        other.update(changes)
+        return other
 
     @abstractmethod
     def validate(

@@ -83,7 +83,10 @@ def _collection(node: Node, shape: Shape) -> Any:
     if rejections:
         raise Invalid(rejections)
     value = built if isinstance(members, dict) else list(built.values())
-    return _call(node, convert, value, _without_members(collections[0]))
+    purpose = "mapping" if isinstance(members, dict) else "sequence"
+    if purpose not in shape.validators:
+        shape.validators[purpose] = _without_members(collections[0])
+    return _call(node, convert, value, shape.validators[purpose])
 
 
 def _call(node: Node, function: Callable[..., Any], *arguments: Any) -> Any:

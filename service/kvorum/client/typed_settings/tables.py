@@ -22,7 +22,7 @@ from dataclasses import MISSING, fields, is_dataclass
 from datetime import date, datetime, time, timedelta
 from decimal import Decimal
 from enum import Enum
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from types import NoneType
 from typing import Any, Literal, Self, cast
@@ -117,14 +117,15 @@ class Tables:
 
     def _take_changes(self, values: Mapping[KeyPath, Stored]) -> None:
         changes: defaultdict[KeyPath, list[KeyPath]] = defaultdict(list)
-        table_of = cache(self._table_of)
+        tables = {parent: self._table_of(parent) for parent in {path[:-1] for path in self.changed}}
         for path in self.changed:
-            if (folder := table_of(path[:-1])) is not None:
+            if (folder := tables[path[:-1]]) is not None:
                 changes[folder].append(path)
             else:
                 self._set_rest(path, values.get(path))
         for folder, paths in changes.items():
-            table = self._tables.setdefault(folder, _Table(self._prefix, folder))
+            if (table := self._tables.get(folder)) is None:
+                table = self._tables[folder] = _Table(self._prefix, folder)
             table.update(paths, values)
             if table.is_empty:
                 del self._tables[folder]

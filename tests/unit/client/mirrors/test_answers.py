@@ -2,8 +2,11 @@
 
 import cProfile
 import pstats
+import sys
 import threading
+import tracemalloc
 from dataclasses import dataclass
+from random import Random
 from typing import Any
 
 import pytest
@@ -83,6 +86,23 @@ def test_stored_changes_update_or_replace_the_keys() -> None:
     assert instance.states(edits(low=2)) == ["invalid"]
 
 
+@pytest.mark.parametrize("seed", range(20))
+def test_a_series_of_questions_is_answered_as_by_new_instances(seed: int) -> None:
+    random, stored = Random(seed), {"low": 1, "high": 9}
+    instance = Instance(edits(**stored))
+    for _ in range(10):
+        steps = [{random.choice(("low", "high")): random.randint(0, 9)} for _ in range(4)]
+        expected, proposed = [], dict(stored)
+        for step in steps:
+            expected += Instance(edits(**proposed)).states(edits(**step))
+            if expected[-1] != "refused":
+                proposed |= step
+        assert instance.states(*(edits(**step) for step in steps)) == expected
+        written = {**step for step in random.sample(steps, random.randint(0, 4))}
+        stored |= written
+        instance.store(edits(**written))
+
+
 def test_only_the_warnings_about_written_keys_are_sent() -> None:
     instance = Instance(edits(low=1, high=9, old=1))
     [result] = instance.results(edits(hihg=5))
@@ -120,6 +140,17 @@ def test_the_work_of_a_check_does_not_grow_with_the_keys() -> None:
         return pstats.Stats(profile).total_calls
 
     assert calls_with(2000) < 1.2 * calls_with(10)
+
+
+def test_a_check_copies_many_keys_only_for_the_value_that_it_builds() -> None:
+    table = {str(number): 1 for number in range(5000)}
+    instance = Instance(edits(**table), dict[str, int])
+    instance.states(edits(**{"1": 2}))
+    tracemalloc.start()
+    assert instance.states(edits(**{"2": 2})) == ["accepted"]
+    _, peak_bytes = tracemalloc.get_traced_memory()
+    tracemalloc.stop()
+    assert peak_bytes < 2 * sys.getsizeof(table)
 
 
 # --- Slow validators -------------------------------------------------------------------------

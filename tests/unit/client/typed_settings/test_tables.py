@@ -156,10 +156,11 @@ def test_an_update_gives_what_a_new_mirror_would(kind: Any) -> None:
     for seed in range(12):
         chosen = random.Random(seed)
         depths = ((1,), (2,), (2,), (3,), (2, 3), (1, 2, 3))[seed % 6]
-        fields, items = Fields("app/"), dict[str, KeyValue]()
+        fields, items = Fields("app/").copy(kind), dict[str, KeyValue]()
         held: list[tuple[Any, Any]] = []
         for _ in range(15):
-            updated, now = fields.copy(kind), dict(items)
+            is_in_place = chosen.random() < 0.5
+            updated, now = fields if is_in_place else fields.copy(kind), dict(items)
             for _ in range(chosen.randint(1, 2)):
                 name = "/".join(chosen.choices(NAMES, k=chosen.choice(depths)))
                 if now and chosen.random() < 0.6:
@@ -176,7 +177,7 @@ def test_an_update_gives_what_a_new_mirror_would(kind: Any) -> None:
             if kind is not None and chosen.random() < 0.5:
                 spoil(value)
             held.append((value, repr(deepcopy(value))))
-            if is_valid or chosen.random() < 0.3:  # A mirror may discard a copy.
+            if is_in_place or is_valid or chosen.random() < 0.3:  # A mirror may discard a copy.
                 fields, items = updated, now
         assert all(repr(value) == text for value, text in held)
     assert valid >= 10
