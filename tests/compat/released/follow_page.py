@@ -28,7 +28,7 @@ _BLOCK = re.compile(r"([^\n]*)\n\n```(console|python)\n(.*?)^```$", re.MULTILINE
 _FILE_NAME = re.compile(r"Save this as `(.+)`:$|^# (\S+\.py)$", re.MULTILINE)
 _PRINTED = re.compile(r"# → (.*)$", re.MULTILINE)
 _EXIT_CODE = re.compile(r"^\[(\d+)\]\n\Z", re.MULTILINE)
-_HAS_STABLE_OUTPUT = ("curl ", "kvorum get ", "kvorum -o json ")
+_HAS_STABLE_OUTPUT = ("cat ", "curl ", "kvorum get ", "kvorum -o json ")
 _LEFT_OUT = ("kill ", "etcdctl ", "curl -sN ")
 """Commands that need a terminal's job, a second node or etcd's tools, or that never exit."""
 
@@ -53,7 +53,7 @@ def _run_command(command: str, expected: str, jobs: ExitStack) -> Iterator[str]:
     while command.count("'") % 2:  # The quoted argument continues on the next line.
         line, _, expected = expected.partition("\n")
         command += f"\n{line}"
-    if command.startswith("cat "):
+    if command.startswith("cat ") and not Path(command.removeprefix("cat ")).exists():
         _save(command.removeprefix("cat "), expected)
     elif command.endswith(" &"):
         job = subprocess.Popen(shlex.split(command)[:-1], stdout=subprocess.DEVNULL)

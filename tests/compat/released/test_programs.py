@@ -23,8 +23,10 @@ WITH_CURL = pytest.mark.deploy
 WITH_USERS = "docs/how-to/change-settings.md"
 PAGES = (
     "docs/reference/python.md",
+    "docs/reference/python-behaviour.md",
     "docs/reference/cli.md",
     WITH_USERS,
+    "docs/how-to/configure-any-program.md",
     "examples/recipes.md",
     pytest.param("README.md#Quick start", marks=WITH_CURL),  # What precedes it is an excerpt.
     pytest.param("docs/getting-started/tutorial.md", marks=WITH_CURL),
@@ -87,6 +89,8 @@ def test_the_examples_of_a_page_work(
             **credentials,
         )
     listed = tuple(start for each in BREAKS for start in each.examples)
+    if mix == "old-node":
+        listed += tuple(start for each in BREAKS for start in each.old_node_examples)
     unlisted = [text for text in json.loads(printed) if not text.startswith(listed)]
     assert not unlisted, "\n".join(unlisted)
 
@@ -98,10 +102,12 @@ def test_the_tests_of_the_example_application_pass(manual: Path) -> None:
 def test_a_changed_result_is_noticed(tmp_path: Path) -> None:
     page = tmp_path / "page.md"
     console = "$ true\n[4]\n$ echo other text\nsome text\n$ kvorum -o json version\n{}\n"
+    console += "$ cat given\n1\n$ cat given\n1\n$ cp given copy\n$ cat copy\n2\n"
     page.write_text(f"A\n\n```console\n{console}```\nB\n\n```python\nprint(1)  # → 2\n```\n")
     environ = {"KVORUM_ENDPOINT": "http://localhost:1", "PYTHONPATH": str(ROOT)}
     printed = run("-P", HERE / "follow_page.py", page, directory=tmp_path, **environ)
-    assert [text.split()[0] for text in json.loads(printed)] == ["true", "kvorum", "print(1)"]
+    noticed = [text.split()[0] for text in json.loads(printed)]
+    assert noticed == ["true", "kvorum", "cat", "print(1)"]
 
 
 def test_each_break_has_one_upgrade_step() -> None:
