@@ -54,6 +54,7 @@ BREAKS: tuple[Break, ...] = (
     Break("Schemas follow the specification"),
     Break("Templates can fail or render differently"),
     Break("A `--check` that needs the file's extension"),
+    Break("Units and init containers that run `mirror --once`"),
     Break("Scripts that run `retention forget`"),
 )
 
