@@ -126,9 +126,14 @@ class StatefulSet:
     # --- status ------------------------------------------------------------------------
 
     def is_settled(self) -> bool:
-        """Return whether exactly the desired pods exist, all updated and available."""
+        """Return whether exactly the desired pods exist, all available and updated.
+
+        As for `helm upgrade --wait`, pods below the partition need not be updated.
+        """
+        partition = self._strategy().get("partition", 0)
         return sorted(self.pods) == list(range(self.replicas)) and all(
-            self._is(pod, self._update) and self.is_available(pod) for pod in self.pods.values()
+            (ordinal < partition or self._is(pod, self._update)) and self.is_available(pod)
+            for ordinal, pod in self.pods.items()
         )
 
     def pod(self, ordinal: int) -> Pod:

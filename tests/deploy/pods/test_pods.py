@@ -45,6 +45,15 @@ async def test_the_service_can_have_another_port_and_its_own_again(image: Image)
         assert "passed" in await release.test()
 
 
+@pytest.mark.long
+async def test_an_upgrade_may_stop_at_a_partition(image: Image, rows: list[Row]) -> None:
+    async with installed(image, rows) as installation:
+        before = installation.pids()
+        strategy = {"rollingUpdate": {"partition": 2}}
+        await installation.upgrade(podAnnotations={"changed": "yes"}, updateStrategy=strategy)
+        assert [pid in before for pid in installation.pids()] == [True, True, False]
+
+
 async def test_read_replicas_may_be_there_from_the_beginning(image: Image) -> None:
     """They start while the cluster is bootstrapping, and must not become initial members."""
     async with FakeKubernetes(image) as cluster:
