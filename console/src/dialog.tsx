@@ -55,6 +55,26 @@ export function Dialog({ title, onClose, isWide = false, children }: Properties)
   );
 }
 
+interface CloseProperties {
+  onClose: () => void;
+  /** Keep the row in view while a long dialog scrolls. */
+  isPinned?: boolean;
+  /** The buttons before Close. */
+  children?: ComponentChildren;
+}
+
+/** The last row of a dialog that submits nothing. */
+export function CloseRow({ onClose, isPinned = false, children }: CloseProperties) {
+  return (
+    <div class={isPinned ? "buttons pinned" : "buttons"}>
+      {children}
+      <button type="button" onClick={onClose}>
+        Close
+      </button>
+    </div>
+  );
+}
+
 interface FormProperties {
   title: string;
   button: string;

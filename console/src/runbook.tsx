@@ -7,7 +7,7 @@ import { signal } from "@preact/signals";
 import { useEffect, useRef } from "preact/hooks";
 
 import { json } from "./api.ts";
-import { Dialog } from "./dialog.tsx";
+import { CloseRow, Dialog } from "./dialog.tsx";
 import { nameOf, type Place, resolve } from "./manual.ts";
 import { Markdown } from "./markdown.tsx";
 import { go, route, to } from "./route.ts";
@@ -72,11 +72,7 @@ export function Runbook({ name, section }: Place) {
           <Markdown source={rest.join("\n")} link={(target) => link(name, target)} />
         )}
       </div>
-      <div class="buttons">
-        <button type="button" onClick={close}>
-          Close
-        </button>
-      </div>
+      <CloseRow onClose={close} />
     </Dialog>
   );
 }

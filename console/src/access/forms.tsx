@@ -5,7 +5,7 @@ import type { ComponentChildren, InputHTMLAttributes } from "preact";
 import { useEffect, useRef } from "preact/hooks";
 
 import { json, newId, type Options } from "../api.ts";
-import { Dialog, FormDialog } from "../dialog.tsx";
+import { CloseRow, Dialog, FormDialog } from "../dialog.tsx";
 import { secondsOf, visible } from "../format.ts";
 import { useOnce } from "../keys/once.ts";
 import { endsWithinName, findSibling, prefixProblem } from "../keys/prefixes.ts";
@@ -330,11 +330,7 @@ export function AccessDialog({ form, onChange, onClose }: { form: Form; onChange
           It is shown only once.
           <textarea class="mono" rows={3} readOnly value={secret.value} onFocus={(event) => event.currentTarget.select()} />
         </label>
-        <div class="buttons">
-          <button type="button" onClick={onClose}>
-            Close
-          </button>
-        </div>
+        <CloseRow onClose={onClose} />
       </Dialog>
     );
   }

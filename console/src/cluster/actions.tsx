@@ -3,7 +3,7 @@
 import { useSignal } from "@preact/signals";
 
 import { json } from "../api.ts";
-import { Dialog, FormDialog } from "../dialog.tsx";
+import { CloseRow, Dialog, FormDialog } from "../dialog.tsx";
 import { bytes, duration, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { mayOperate } from "../session.ts";
@@ -89,9 +89,7 @@ export function MemberDialog({ id, onClose }: { id: string; onClose: () => void 
     return (
       <Dialog title="Member removed" onClose={onClose}>
         <p>This member is no longer part of the cluster.</p>
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
+        <CloseRow onClose={onClose} />
       </Dialog>
     );
   }
@@ -131,11 +129,7 @@ export function MemberDialog({ id, onClose }: { id: string; onClose: () => void 
         attempt={attempt}
         onDo={() => void run("DELETE", pathOf(member), null, () => !find(id))}
       />
-      <div class="buttons">
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
+      <CloseRow onClose={onClose} />
     </Dialog>
   );
 }

@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { text as ask } from "../api.ts";
-import { Dialog } from "../dialog.tsx";
+import { CloseRow, Dialog } from "../dialog.tsx";
 import { plural, visible } from "../format.ts";
 import { child, joined, parse } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
@@ -132,11 +132,7 @@ export function FolderDialog({ prefix, onDelete, onClose }: Properties) {
           </button>
         </section>
       )}
-      <div class="buttons">
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
+      <CloseRow onClose={onClose} />
     </Dialog>
   );
 }

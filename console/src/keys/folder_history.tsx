@@ -3,7 +3,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect, useId, useMemo } from "preact/hooks";
 
-import { Dialog } from "../dialog.tsx";
+import { CloseRow, Dialog } from "../dialog.tsx";
 import { clock, folderName, plural, timeOfAge, visibleValue } from "../format.ts";
 import { child, type Node } from "../json_text.ts";
 import { Problem } from "../problem.tsx";
@@ -161,16 +161,13 @@ export function FolderHistory({ prefix, onClose }: Properties) {
         </p>
       )}
       <Problem text={pages.problem.value} />
-      <div class="buttons pinned">
+      <CloseRow isPinned onClose={onClose}>
         {pages.nextRevision > 0 && (
           <button type="button" onClick={() => (isLoading ? pages.stop() : void pages.load(PAGE))}>
             {isLoading ? "Stop" : "Show older changesets"}
           </button>
         )}
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
+      </CloseRow>
     </Dialog>
   );
 }

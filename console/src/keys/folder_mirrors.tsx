@@ -3,7 +3,7 @@
 import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
-import { Dialog } from "../dialog.tsx";
+import { CloseRow, Dialog } from "../dialog.tsx";
 import { count, folderName, plural, visible, visibleValue } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { below, may, mayWriteBelow } from "../session.ts";
@@ -102,11 +102,7 @@ function InstancesDialog({ prefix, onClose }: { prefix: string; onClose: () => v
           {instances.length > 0 && <InstanceTable instances={instances} />}
         </section>
       ))}
-      <div class="buttons pinned">
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
+      <CloseRow isPinned onClose={onClose} />
     </Dialog>
   );
 }

@@ -2,7 +2,7 @@
 
 import { useEffect } from "preact/hooks";
 
-import { Dialog } from "../dialog.tsx";
+import { CloseRow, Dialog } from "../dialog.tsx";
 import { bytes, clock, count, folderName, stampTime, visible } from "../format.ts";
 import { Problem } from "../problem.tsx";
 import { to } from "../route.ts";
@@ -82,14 +82,11 @@ export function SizesDialog({ sizes, onClose }: { sizes: Sizes; onClose: () => v
       )}
       {found && <p class="muted">Measured at {clock(found.at)}.</p>}
       {found?.more && <p class="muted">Only the {count(found.byName.size)} largest are listed. The total includes the others.</p>}
-      <div class="buttons">
+      <CloseRow onClose={onClose}>
         <button type="button" disabled={sizes.isMeasuring.value} onClick={() => void sizes.measure()}>
           {sizes.isMeasuring.value ? "Measuring…" : "Measure again"}
         </button>
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
+      </CloseRow>
     </Dialog>
   );
 }

@@ -3,7 +3,7 @@
 import { signal, useSignal } from "@preact/signals";
 import { useEffect, useMemo } from "preact/hooks";
 
-import { Dialog } from "../dialog.tsx";
+import { CloseRow, Dialog } from "../dialog.tsx";
 import { Differences, type Text } from "../differences.tsx";
 import { clock, commonPrefix, count, plural, stampTime, visible } from "../format.ts";
 import { folderOf } from "../keys/create.tsx";
@@ -125,14 +125,11 @@ function Opened({ entry, onClose }: { entry: Several; onClose: () => void }) {
   return (
     <Dialog title={`Changes of ${revisions} ${revision}`} isWide onClose={onClose}>
       <PastChanges selection={{ prefix }} firstRevision={firstRevision} lastRevision={revision} />
-      <div class="buttons pinned">
+      <CloseRow isPinned onClose={onClose}>
         <button type="button" onClick={() => (isHistory.value = true)}>
           History…
         </button>
-        <button type="button" onClick={onClose}>
-          Close
-        </button>
-      </div>
+      </CloseRow>
     </Dialog>
   );
 }

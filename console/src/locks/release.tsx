@@ -4,7 +4,7 @@ import { useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { json, messageHeader, newId } from "../api.ts";
-import { Dialog, FormDialog } from "../dialog.tsx";
+import { CloseRow, Dialog, FormDialog } from "../dialog.tsx";
 import { count, plural, visible, visibleValue } from "../format.ts";
 import { useOnce } from "../keys/once.ts";
 import { MessageField } from "../message.tsx";
@@ -49,11 +49,7 @@ export function Release({ one: { kind, name }, holder, now, onClose }: ReleasePr
     return (
       <Dialog title={`Release this ${kind}?`} onClose={onClose}>
         <p role="status">{held} That acquisition has ended, so there is nothing to release.</p>
-        <div class="buttons">
-          <button type="button" onClick={onClose}>
-            Close
-          </button>
-        </div>
+        <CloseRow onClose={onClose} />
       </Dialog>
     );
   }
