@@ -10,14 +10,14 @@ function lane(recent: RoleChange[], silentMs?: number, elections: Election[] = [
   return bands(member, elections, 100_000).map((band: Band) => [band.kind, band.from, band.to]);
 }
 
-test("a lane lists a member's roles, oldest first, clipped to the window", () => {
+test("a lane lists a member's roles, oldest first, with their real ages", () => {
   const recent: RoleChange[] = [
     { state: "leader", term: 2, ageMs: 13_000 },
     { state: "candidate", term: 2, ageMs: 13_200 },
     { state: "follower", term: 1, ageMs: 900_000 },
   ];
   deepEqual(lane(recent), [
-    ["follower", 100_000, 13_200],
+    ["follower", 900_000, 13_200],
     ["candidate", 13_200, 13_000],
     ["leader", 13_000, 0],
   ]);
@@ -28,7 +28,7 @@ test("an unresponsive member has no role since its last response", () => {
     ["leader", 50_000, 20_000],
     ["silent", 20_000, 0],
   ]);
-  deepEqual(lane([], 500_000), [["silent", 100_000, 0]]);
+  deepEqual(lane([], 500_000), [["silent", 500_000, 0]]);
 });
 
 test("a leader that has hung leads only until the others lost it", () => {
@@ -41,5 +41,13 @@ test("a leader that has hung leads only until the others lost it", () => {
     ["leader", 50_000, 20_000],
     ["silent", 20_000, 5000],
     ["follower", 5000, 0],
+  ]);
+});
+
+test("a leader that has not reported its handover leads only until the transfer", () => {
+  const transfer = { term: 2, ageMs: 39_900, durationMs: 100 } as Election;
+  deepEqual(lane([{ state: "leader", term: 1, ageMs: 50_000 }], 5000, [transfer]), [
+    ["leader", 50_000, 40_000],
+    ["silent", 5000, 0],
   ]);
 });

@@ -36,6 +36,14 @@ test("an outage keeps its length if a restarted member wins", () => {
   deepEqual(elections([winner, survivor])[0]!.durationMs, 55_000);
 });
 
+test("an outage keeps its length if the winner was paused, and read the last heartbeats late", () => {
+  const winner = member("b", [...CAMPAIGN, ["follower", 0, 900_000]], LOST);
+  const leader = member("a", [["follower", 1, 80_000], ["leader", 1, 800_000]], { ...LOST, ageMs: 80_000 });
+  const cutOff = member("c", [["follower", 0, 900_000]], { ...LOST, ageMs: 500_000 });
+  deepEqual(lastSteps(leader, winner, cutOff)[0], "0 ms: a stepped");
+  deepEqual(elections([leader, winner, cutOff])[0]!.durationMs, 20_000);
+});
+
 test("each transfer is an election, and no failure is a step of it", () => {
   const members = [
     member("a", [["leader", 3, 1000], ["candidate", 3, 1130, true], ["follower", 2, 8100]], { term: 3, name: "b", ageMs: 1200 }),

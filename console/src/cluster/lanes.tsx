@@ -21,27 +21,32 @@ export interface Band {
 
 type Change = Pick<RoleChange, "term" | "ageMs"> & { state: Band["kind"] };
 
-/** A leader that hangs still takes itself for the leader, so its band ends where the others lost it. */
+/**
+ * A leader that hangs still takes itself for the leader, and one that has exited may not have reported
+ * its last change. So its band ends where the others lost it, or else where the next election starts.
+ */
 function changesOf(member: MemberStatus, elections: Election[]): Change[] {
   return member.recent.flatMap((change, index): Change[] => {
     const endMs = member.recent[index - 1]?.ageMs ?? 0;
     const next = elections.findLast(({ term }) => term > change.term);
-    const loss = change.state === "leader" && next?.loss?.leader === nameOf(member) ? next.loss : undefined;
-    return loss && endMs < next!.ageMs && loss.ageMs < change.ageMs ? [{ state: "silent", term: 0, ageMs: loss.ageMs }, change] : [change];
+    if (change.state !== "leader" || !next || endMs >= next.ageMs) return [change];
+    const loss = next.loss?.leader === nameOf(member) ? next.loss : undefined;
+    const end: Change = { state: loss ? "silent" : "unknown", term: 0, ageMs: loss?.ageMs ?? next.ageMs + next.durationMs };
+    return end.ageMs < change.ageMs ? [end, change] : [change];
   });
 }
 
-/** Return the bands of a member's lane, oldest first. Periods without data have no band. */
+/** Return the bands that reach into the window, oldest first, with their whole length. Periods without data have no band. */
 export function bands(member: MemberStatus, elections: Election[], windowMs = WINDOW_MS): Band[] {
   const silentFor = member.answers === false ? (member.ageMs ?? windowMs) : 0;
-  const found: Band[] = silentFor > 0 ? [{ kind: "silent", term: 0, from: Math.min(silentFor, windowMs), to: 0 }] : [];
+  const found: Band[] = silentFor > 0 ? [{ kind: "silent", term: 0, from: silentFor, to: 0 }] : [];
   let to = silentFor;
   for (const change of changesOf(member, elections)) {
     if (to >= windowMs) break;
-    const from = Math.min(change.ageMs, windowMs);
+    const from = change.ageMs;
     const later = found.at(-1);
     if (from > to && change.state === "silent" && later?.kind === "silent") later.from = from;
-    else if (from > to) found.push({ kind: change.state, term: change.term, from, to });
+    else if (from > to && change.state !== "unknown") found.push({ kind: change.state, term: change.term, from, to });
     to = Math.max(to, change.ageMs);
   }
   return found.reverse();
@@ -59,7 +64,7 @@ function describe(band: Band, member: MemberStatus): string {
   const what = band.kind === "silent" ? silence(member) : WORDS[band.kind];
   const term = band.kind === "leader" ? ` in term ${band.term}` : "";
   const until = band.to < 1000 ? "until now" : `until ${duration(band.to)} ago`;
-  const bound = band.kind === "silent" && member.isAgeLowerBound ? "at least " : "";
+  const bound = band.kind === "silent" && band.to === 0 && (member.isAgeLowerBound || member.ageMs === null) ? "at least " : "";
   return `${what}${term} from ${bound}${duration(band.from)} ago ${until}`;
 }
 
@@ -71,15 +76,10 @@ interface Properties {
   untilMs?: number;
 }
 
-/** Make the ages of a band relative to the right edge of the lane. */
-function cut(band: Band, untilMs: number): Band {
-  return { ...band, from: band.from - untilMs, to: Math.max(0, band.to - untilMs) };
-}
-
 export function Lane({ member, elections, windowMs = WINDOW_MS, untilMs = 0 }: Properties) {
-  const all = bands(member, elections, windowMs + untilMs)
-    .map((band) => cut(band, untilMs))
-    .filter((band) => band.from > 0);
+  const all = bands(member, elections, windowMs + untilMs).filter((band) => band.from > untilMs);
+  const percentAt = (ageMs: number): number => 100 * (1 - Math.min(1, Math.max(0, (ageMs - untilMs) / windowMs)));
+  const widthOf = (band: Band): number => percentAt(band.to) - percentAt(band.from);
   const spoken = all.filter((band) => band.kind === "leader" || band.kind === "silent").map((band) => describe(band, member));
   return (
     <div class="lane" role="img" aria-label={`${nameOf(member)}: ${spoken.join("; ") || "follower"}`}>
@@ -88,12 +88,9 @@ export function Lane({ member, elections, windowMs = WINDOW_MS, untilMs = 0 }: P
           key={index}
           class={`band ${band.kind}`}
           title={describe(band, member)}
-          style={{
-            left: `${(100 * (windowMs - band.from)) / windowMs}%`,
-            width: `${(100 * (band.from - band.to)) / windowMs}%`,
-          }}
+          style={{ left: `${percentAt(band.from)}%`, width: `${widthOf(band)}%` }}
         >
-          {band.kind === "leader" && band.from - band.to > windowMs / 6 && `term ${band.term}`}
+          {band.kind === "leader" && widthOf(band) > 100 / 6 && `term ${band.term}`}
         </span>
       ))}
     </div>

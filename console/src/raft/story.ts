@@ -46,7 +46,10 @@ function textOf(member: MemberStatus, change: RoleChange): string {
   return TEXTS[change.state]?.(change.term) ?? "";
 }
 
-/** Return the winner's record. If it has none, as after a restart, return the latest of another member. */
+/**
+ * Return the winner's record. If it has none, as after a restart, return the latest of another member.
+ * A member that was paused reads old heartbeats when it resumes, so the leader's own record wins if it is older.
+ */
 function lossBefore(members: MemberStatus[], winner: MemberStatus, won: RoleChange): Loss | undefined {
   const recordsOf = (member: MemberStatus): Loss[] =>
     (member.predecessors ?? [])
@@ -55,7 +58,9 @@ function lossBefore(members: MemberStatus[], winner: MemberStatus, won: RoleChan
         const text = name === nameOf(member) ? "stepped down as the leader" : `last heard from the leader ${name}`;
         return { ageMs, member: nameOf(member), leader: name, text };
       });
-  return recordsOf(winner)[0] ?? members.flatMap(recordsOf).sort((a, b) => a.ageMs - b.ageMs)[0];
+  const records = members.flatMap(recordsOf).sort((a, b) => a.ageMs - b.ageMs);
+  const contact = recordsOf(winner)[0] ?? records[0];
+  return records.find(({ member, leader, ageMs }) => member === leader && leader === contact?.leader && ageMs > contact.ageMs) ?? contact;
 }
 
 /** Return the winner's changes before its win, newest first, as long as it was campaigning. */

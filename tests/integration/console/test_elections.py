@@ -2,6 +2,7 @@
 
 import re
 import signal
+import time
 from collections.abc import Iterator
 
 import pytest
@@ -11,6 +12,7 @@ from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.leadership import lead
 from tests.support.processes.nodes import PodCluster
 
+OUTAGE_S = 2
 _LEADERS_BANDS = """
 const bands = [...document.querySelectorAll(".band.leader")];
 return bands.map((band) => band.getBoundingClientRect().toJSON());
@@ -41,6 +43,14 @@ def position(events: list[str], text: str) -> int:
 def silent_s(page: ConsolePage) -> int:
     found = re.search(r"not responding for (\d+) s", page.text)
     return int(found[1]) if found else 0
+
+
+def last_leadership_s(page: ConsolePage, name: str) -> tuple[int, int]:
+    """Return how long ago a member's lane says that it last became the leader, and ceased to."""
+    lane = page.find(f".lane[aria-label^='{name}:']").get_attribute("aria-label") or ""
+    spans = re.findall(r"leader in term \d+ from (\d+)\ss ago until (?:(\d+)\ss ago|now)", lane)
+    since, until = spans[-1] if spans else (0, 0)
+    return int(since), int(until or 0)
 
 
 @pytest.mark.parametrize("fault", [signal.SIGKILL, signal.SIGSTOP], ids=lambda one: one.name)
@@ -108,3 +118,64 @@ def test_a_leader_that_is_stopped_hands_over_first(page: ConsolePage, nodes: Pod
     page.open("raft", tab="elections")
     page.sees("took over by a transfer")
     assert "was asked by the leader" in texts(page, ".steps li")[0]
+
+
+def test_the_lanes_of_an_old_election_give_its_real_age(
+    page: ConsolePage, nodes: PodCluster
+) -> None:
+    lead(nodes, 0)
+    lead(nodes, 1)
+    page.open("raft", tab="elections")
+    page.wait("the transfer", lambda: any("kv-1" in one for one in headings(page)[:1]))
+    page.wait("more than half the window", lambda: last_leadership_s(page, "kv-1")[0] >= 7)
+    assert last_leadership_s(page, "kv-0")[1] >= 7
+
+
+def test_a_stopped_leader_leads_no_longer_if_the_new_leader_has_never_heard_from_it(
+    page: ConsolePage, nodes: PodCluster
+) -> None:
+    lead(nodes, 2)
+    page.open("cluster")
+    page.wait("the leader", lambda: last_leadership_s(page, "kv-2")[0] >= 1)
+    nodes[1].stop(signal.SIGKILL)
+    page.browser.get("about:blank")  # Members report their changes only while a client asks.
+    lead(nodes, 0)
+    nodes[2].stop(signal.SIGKILL)
+    handover_s = time.monotonic()
+    page.wait("an outage", lambda: time.monotonic() - handover_s > OUTAGE_S)
+    nodes.start(1)
+    nodes.await_ready([0, 1])
+    lead(nodes, 1)
+    page.open("cluster")
+    page.sees("kv-1 is the leader", "not responding for at least")
+    assert last_leadership_s(page, "kv-2")[1] >= last_leadership_s(page, "kv-1")[0] + OUTAGE_S
+
+
+def test_an_outage_keeps_its_length_if_a_paused_member_wins(
+    page: ConsolePage, nodes: PodCluster
+) -> None:
+    def suffer_outage() -> str:
+        """Pause the leader's only follower, and return the heading of the next election."""
+        lead(nodes, 0)
+        page.wait("the leader", lambda: any("kv-0" in one for one in headings(page)[:1]))
+        nodes[1].process.send_signal(signal.SIGSTOP)
+        try:
+            page.sees("no leader")
+            before, started_s = headings(page)[0].partition(":")[0], time.monotonic()
+            page.wait("an outage", lambda: time.monotonic() - started_s > OUTAGE_S)
+        finally:
+            nodes[1].process.send_signal(signal.SIGCONT)
+        page.wait("the election", lambda: not headings(page)[0].startswith(f"{before}:"))
+        return headings(page)[0]
+
+    page.expects_failures = True
+    lead(nodes, 0)
+    nodes[2].stop(signal.SIGKILL)
+    page.open("raft", tab="elections")
+    for _ in range(5):  # Either member can win.
+        heading = suffer_outage()
+        found = re.search(r"elected after ([\d.]+) s$", heading)
+        assert found, heading
+        assert float(found[1]) >= OUTAGE_S
+        if "kv-1" in heading:
+            break
