@@ -7,7 +7,8 @@ import { useEffect, useMemo, useRef } from "preact/hooks";
 import { visible, visibleValue } from "../format.ts";
 import { disabledReason, isLive } from "../status.ts";
 import { type ApplicationResult, CHECK_S_MAX, type CheckReport, type CheckState, type Remark } from "./checks.ts";
-import { checkersOf } from "./mirrors.ts";
+import type { Write } from "./item.ts";
+import { checkersOf, folderMirrors } from "./mirrors.ts";
 import type { Once } from "./once.ts";
 import type { WholeCheck } from "./whole_check.ts";
 
@@ -16,8 +17,8 @@ const SLOW_MS = 600;
 const WARNINGS_SHOWN = 3;
 
 /** Explain why the write of a key, or else of keys in the open folder, has no response yet. */
-export function waitingText(key?: string): string {
-  const names = checkersOf(key).map(visible).join(", ");
+export function waitingText(change?: Write): string {
+  const names = (change?.checkers.length ? change.checkers : checkersOf(change?.key)).map(visible).join(", ");
   return names ? `It is stored only after the check by ${names}, which may take up to ${CHECK_S_MAX} s.` : "Waiting for the node's response.";
 }
 
@@ -58,17 +59,18 @@ export function Warnings({ warnings = [] }: { warnings: Remark[] | undefined }) 
 const SAYS: Record<CheckState, string> = {
   refused: "rejects this change.",
   invalid: "finds its settings invalid, with and without this change.",
-  unchecked: "has not checked this change: it did not answer in time, or could not check it.",
+  unchecked: "has not checked this change: it has not answered in time, cannot check it, or cannot be asked.",
   accepted: "accepts this change.",
   skipped: "was not asked.",
 };
 
 function Says({ result: { state, name, host, problems, warnings } }: { result: ApplicationResult }) {
+  const isAbsent = state === "unchecked" && folderMirrors.value?.absent.includes(name);
   return (
     <>
       <p>
         <bdi>{visible(name)}</bdi>
-        {host && state === "refused" && <> on <bdi>{visible(host)}</bdi></>} {SAYS[state]}
+        {host && state === "refused" && <> on <bdi>{visible(host)}</bdi></>} {isAbsent ? "has not checked this change: none of its instances is connected." : SAYS[state]}
       </p>
       {remarkLines(problems)}
       <Warnings warnings={warnings} />
@@ -128,6 +130,6 @@ export function Refused({ report, isUnconfirmed, label, onAnyway, inputs = [] }:
 export function WriteCheck({ once, ...rest }: { once: Once } & Omit<RefusedProperties, "report" | "isUnconfirmed">) {
   const pending = once.pending.value;
   const report = once.refusal.value;
-  if (pending && !once.note.value) return <IfSlow>Not confirmed yet. {pending.mode === "wait" && waitingText(pending.key)}</IfSlow>;
+  if (pending && !once.note.value) return <IfSlow>Not confirmed yet. {pending.mode === "wait" && waitingText(pending)}</IfSlow>;
   return report && <Refused report={report} isUnconfirmed={once.isUnconfirmed} {...rest} />;
 }

@@ -12,7 +12,7 @@ import { Revert } from "./bulk.tsx";
 import { remarkLines, Warnings } from "./check_notes.tsx";
 import { FolderHistory } from "./folder_history.tsx";
 import { Reasons, SilentMembers, Standing } from "./mirror_notes.tsx";
-import { folderGroups, type Group, type Instance, isRejecting, isTroubled, type Reading, type RejectedKey, stateOf, useMirrors } from "./mirrors.ts";
+import { anyOf, folderMirrors, type Group, idOf, type Instance, isRejecting, isTroubled, type Reading, type RejectedKey, stateOf, useMirrors } from "./mirrors.ts";
 
 const SUMMARY_GROUPS = 3;
 const TROUBLED_GROUPS = 10;
@@ -22,14 +22,18 @@ const SHOWN_MORE = 200;
 /** Keep reading the mirrors of the open folder, if the user may read it. */
 export function useFolderMirrors(prefix: string): Reading {
   const reading = useMirrors(may("read", below(prefix)) ? { prefix, brief: true } : null);
-  useEffect(() => void (folderGroups.value = reading.mirrors?.groups ?? []), [reading.mirrors]);
-  useEffect(() => () => void (folderGroups.value = []), []);
+  useEffect(() => void (folderMirrors.value = reading.mirrors), [reading.mirrors]);
+  useEffect(() => () => void (folderMirrors.value = undefined), []);
   return reading;
 }
 
 /** Name a group's prefix, unless it is the open folder. */
 function Place({ group, prefix }: { group: Group; prefix: string }) {
   return group.prefix === prefix ? null : <span class="muted"> Follows <bdi class="mono">{folderName(group.prefix)}</bdi></span>;
+}
+
+function Absent({ names }: { names: string[] }) {
+  return names.length ? <p>No instance of <bdi>{anyOf(names)}</bdi> is connected, so changes are not checked.</p> : null;
 }
 
 const rankOf = ({ state, sinceMs }: Instance): number => (sinceMs ? 0 : state === "inForce" ? 2 : 1);
@@ -90,9 +94,10 @@ function InstancesDialog({ prefix, onClose }: { prefix: string; onClose: () => v
       <input aria-label="Filter instances" placeholder="Filter by application, host, file or state" onInput={(event) => (filter.value = event.currentTarget.value)} />
       <Problem text={problem} />
       {!problem && !found.length && <p role="status">{mirrors ? "No instances found." : "Loading…"}</p>}
+      <Absent names={mirrors?.absent ?? []} />
       <SilentMembers names={mirrors?.silentMembers ?? []} />
       {found.map(({ group, instances }) => (
-        <section key={`${group.prefix} ${group.name} ${group.type} ${group.kind}`} class="lines">
+        <section key={idOf(group)} class="lines">
           <h3>
             <Standing group={group} />
             <Place group={group} prefix={prefix} />
@@ -114,9 +119,10 @@ export function MirrorSummary({ prefix, reading: { mirrors, problem } }: { prefi
   return (
     <>
       {problem && <p class="followers muted">{problem}</p>}
-      {groups.length > 0 && (
+      {mirrors && groups.length + mirrors.absent.length > 0 && (
         <div class="followers">
           <div>
+            <Absent names={mirrors.absent} />
             {groups.slice(0, SUMMARY_GROUPS).map((group, index) => (
               <p key={index}>
                 <Standing group={group} />
@@ -124,7 +130,7 @@ export function MirrorSummary({ prefix, reading: { mirrors, problem } }: { prefi
               </p>
             ))}
             {more > 0 && <p class="muted">and {plural(more, "more application", "more applications")}</p>}
-            <SilentMembers names={mirrors!.silentMembers} />
+            <SilentMembers names={mirrors.silentMembers} />
           </div>
           <button type="button" class="link" onClick={() => (opened.value = prefix)}>
             Instances…

@@ -4,6 +4,7 @@ import { messageHeader, newId, text as ask } from "../api.ts";
 import { child, joined, type Node, parse, stringOf } from "../json_text.ts";
 import { consistency } from "../status.ts";
 import { type CheckMode, checkOptions, NO_WRITES, type Receipt, withWrite } from "./checks.ts";
+import { checkersOf } from "./mirrors.ts";
 
 /** A key with its value, from the store or from a file. */
 export interface Entry {
@@ -131,6 +132,8 @@ export interface Write {
   seen: number;
   message: string;
   mode: CheckMode;
+  /** The applications that were known to check its key when it was prepared. */
+  checkers: string[];
 }
 
 export interface TxnResponse {
@@ -154,7 +157,7 @@ export function operationOf(key: string, value: NewValue | null): string {
  * `value` deletes the key.
  */
 export function prepare(key: string, value: NewValue | null, seen: number, message: string, mode: CheckMode): Write {
-  return { id: newId(), key, value, seen, message, mode };
+  return { id: newId(), key, value, seen, message, mode, checkers: checkersOf(key) };
 }
 
 /**

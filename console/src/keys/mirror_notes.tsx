@@ -5,7 +5,7 @@ import type { ComponentChildren } from "preact";
 import { count, visible, visibleValue } from "../format.ts";
 import { remarkText, Warnings } from "./check_notes.tsx";
 import type { Receipt } from "./checks.ts";
-import { type Group, isRejecting, isTroubled, type Mirrors, type Reading, type RejectedKey, sizeOf, standingOf, stateOf, useMirrors } from "./mirrors.ts";
+import { anyOf, type Group, isRejecting, isTroubled, type Mirrors, type Reading, type RejectedKey, sizeOf, standingOf, stateOf, useMirrors } from "./mirrors.ts";
 
 /** The longest wait of one request. It is short, so that the counts of a slow rollout are live. */
 const WAIT_S = 2;
@@ -46,6 +46,12 @@ export function SilentMembers({ names }: { names: string[] }) {
   return names.length ? <p>The instances of {names.map(visible).join(", ")} are not counted, for lack of a response.</p> : null;
 }
 
+/** Explain why the node has stored a change without a check. That is not known before the mirrors have been read. */
+function Unchecked({ reading: { mirrors, problem } }: { reading: Reading }) {
+  if (mirrors?.absent.length) return <p>It was not checked, because no instance of <bdi>{anyOf(mirrors.absent)}</bdi> is connected.</p>;
+  return <p>It was not checked{(mirrors || problem) && ", because an application has not answered in time, cannot check it, or cannot be asked"}.</p>;
+}
+
 const isSettled = ({ rollout, groups, isWaiting }: Mirrors): boolean =>
   rollout === "complete" && !isWaiting && !groups.some((group) => isTroubled(group) || group.kind === "unasked");
 
@@ -76,10 +82,12 @@ interface RolloutProperties {
   isExplained?: (group: Group) => boolean;
 }
 
-export function RolloutLines({ receipt, reading: { mirrors, problem }, isExplained }: RolloutProperties) {
+export function RolloutLines({ receipt, reading, isExplained }: RolloutProperties) {
+  const { mirrors, problem } = reading;
+  const isUnchecked = receipt.state === "unchecked";
   return (
     <>
-      {receipt.state === "unchecked" && <p>It was not checked: an application did not answer in time, or could not check it.</p>}
+      {isUnchecked && <Unchecked reading={reading} />}
       {problem && <p>{problem}</p>}
       {mirrors?.groups.map((group, index) => (
         <div key={index}>
@@ -90,7 +98,7 @@ export function RolloutLines({ receipt, reading: { mirrors, problem }, isExplain
           <Warnings warnings={group.warnings} />
         </div>
       ))}
-      {mirrors && !mirrors.groups.length && <p>No instance is running.</p>}
+      {mirrors && !mirrors.groups.length && !(isUnchecked && mirrors.absent.length) && <p>No instance is running.</p>}
       {(mirrors?.isWaiting ?? (!problem && receipt.followers.length > 0)) && <p class="muted">Waiting for the instances to apply it…</p>}
       <SilentMembers names={mirrors?.silentMembers ?? []} />
     </>

@@ -1,10 +1,10 @@
 /** The running mirrors of some keys, as `GET /mirrors` reports them. The node decides how far they are. */
 
-import { signal, useSignal } from "@preact/signals";
+import { computed, signal, useSignal } from "@preact/signals";
 import { useEffect } from "preact/hooks";
 
 import { json, type Options } from "../api.ts";
-import { count, plural, stampTime } from "../format.ts";
+import { count, plural, stampTime, visible } from "../format.ts";
 import { isLive } from "../status.ts";
 import { failure } from "../texts.ts";
 import type { Remark } from "./checks.ts";
@@ -12,6 +12,7 @@ import type { Remark } from "./checks.ts";
 export const POLL_MS = 3000;
 /** A problem is read more often, so that its remedy is not offered after it has been fixed. */
 const TROUBLED_POLL_MS = 1000;
+const ABSENT_SHOWN = 3;
 
 const STATES = {
   inForce: "in force",
@@ -65,6 +66,8 @@ export interface Mirrors {
   groups: Group[];
   silentMembers: string[];
   isWaiting: boolean;
+  /** The releases that have run lately, where no instance now checks writes. */
+  absent: string[];
 }
 
 export interface Verdict extends Pick<Group, "prefix" | "application" | "release" | "type"> {
@@ -76,11 +79,11 @@ export interface Verdict extends Pick<Group, "prefix" | "application" | "release
   hasAllChangesets: boolean;
 }
 
-export const idOf = ({ prefix, application, release, type }: Group | Verdict): string => JSON.stringify([prefix, application, release, type]);
+const recordOf = ({ prefix, application, release, type }: Group | Verdict): string => JSON.stringify([prefix, application, release, type]);
 
 /** Add the standing rejection of a release that is too old to report through instances. */
 export function withVerdict(group: Group, verdicts: Verdict[]): Group {
-  const verdict = verdicts.find((one) => one.isCurrent && !one.isAccepted && idOf(one) === idOf(group));
+  const verdict = verdicts.find((one) => one.isCurrent && !one.isAccepted && recordOf(one) === recordOf(group));
   if (group.kind !== "unasked" || !verdict) return group;
   // If the rejected key is unchanged, the problem lies in a combination, which the first change has broken.
   const first = verdict.hasAllChangesets ? verdict.changesets.at(-1) : undefined;
@@ -88,12 +91,37 @@ export function withVerdict(group: Group, verdicts: Verdict[]): Group {
   return { ...group, problems: verdict.problems.map((problem) => ({ ...problem, changeset: causeOf(problem.key) })) };
 }
 
+export const idOf = ({ prefix, name, kind }: Group): string => JSON.stringify([prefix, name, kind]);
+
+function joined(first: Group, second: Group): Group {
+  const counts = { ...first.counts };
+  for (const [state, more] of Object.entries(second.counts) as [InstanceState, number][]) counts[state] = (counts[state] ?? 0) + more;
+  const isNew = ({ key, text }: Remark): boolean => !first.problems.some((other) => other.key === key && other.text === text);
+  // A key is unused only if both types say so. The longer warning may suggest a field.
+  const warnings = first.warnings.flatMap((warning) => {
+    const other = second.warnings.find(({ key }) => key === warning.key);
+    return other ? [other.text.length > warning.text.length ? other : warning] : [];
+  });
+  return { ...first, counts, instances: [...first.instances, ...second.instances], problems: [...first.problems, ...second.problems.filter(isNew)], warnings };
+}
+
+/** Join the groups of each release, as the CLI does. The node reports one for each type or schema, and they have the same name. */
+export function byRelease(groups: Group[]): Group[] {
+  const releases = new Map<string, Group>();
+  for (const group of groups) {
+    const earlier = releases.get(idOf(group));
+    releases.set(idOf(group), earlier ? joined(earlier, group) : group);
+  }
+  return [...releases.values()];
+}
+
 async function readMirrors(query: Options["query"] & {}, signal: AbortSignal): Promise<Mirrors> {
   const found = await json<Mirrors>("GET", "mirrors", { query, signal });
-  if (!found.groups.some(({ kind }) => kind === "unasked")) return found;
   const prefix = query.key ?? query.prefix;
-  const { verdicts } = await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query: { prefix }, signal });
-  return { ...found, groups: found.groups.map((group) => withVerdict(group, verdicts)) };
+  const { verdicts } = found.groups.some(({ kind }) => kind === "unasked")
+    ? await json<{ verdicts: Verdict[] }>("GET", "verdicts", { query: { prefix }, signal })
+    : { verdicts: [] };
+  return { ...found, groups: byRelease(found.groups.map((group) => withVerdict(group, verdicts))) };
 }
 
 export interface Reading {
@@ -134,8 +162,9 @@ export function useMirrors(query: Options["query"] | null, isFinal: (mirrors: Mi
   return latest.value.id === id ? latest.value : {};
 }
 
-/** The groups of the folder that the Keys page shows. */
-export const folderGroups = signal<Group[]>([]);
+/** The mirrors of the folder that the Keys page shows. */
+export const folderMirrors = signal<Mirrors | undefined>(undefined);
+export const folderGroups = computed(() => folderMirrors.value?.groups ?? []);
 
 /** Return the names of the open folder's applications that check a key, or any of its keys. */
 export function checkersOf(key?: string): string[] {
@@ -158,6 +187,12 @@ export function standingOf(group: Group): string {
   if (group.kind === "ended") return " has stopped since it accepted this change.";
   if (group.kind === "unasked") return " is too old to be asked before a write.";
   return `: in force on ${count(group.counts.inForce ?? 0)} of ${plural(sizeOf(group), "instance", "instances")}.`;
+}
+
+/** Name absent releases, of which a prefix can have one for each deploy. */
+export function anyOf(names: string[]): string {
+  const more = names.length > ABSENT_SHOWN ? [plural(names.length - ABSENT_SHOWN, "other release", "other releases")] : [];
+  return [...names.slice(0, ABSENT_SHOWN).map(visible), ...more].join(" or ");
 }
 
 export function stateOf({ state, sinceMs, problem }: Instance): string {

@@ -5,6 +5,7 @@ import { useEffect, useRef } from "preact/hooks";
 
 import { json } from "../api.ts";
 import { visible, visibleLines } from "../format.ts";
+import { UNSAVED, useLeaveGuard } from "../leaving.ts";
 import { route } from "../route.ts";
 import { disabledReason, isLive } from "../status.ts";
 import { refusalLines, waitingText } from "./check_notes.tsx";
@@ -88,7 +89,7 @@ function SaveNotice({ notice }: { notice: Notice }) {
   if (notice.phase === "waiting") {
     return (
       <Frame notice={notice} tone="waiting" outcome="is not confirmed yet">
-        {change.mode === "wait" && <p>{waitingText(change.key)}</p>}
+        {change.mode === "wait" && <p>{waitingText(change)}</p>}
       </Frame>
     );
   }
@@ -106,6 +107,8 @@ function SaveNotice({ notice }: { notice: Notice }) {
 }
 
 export function SaveNotices() {
+  // A write outlasts a navigation, but the node drops one that waits for its check if the tab is reloaded or closed.
+  useLeaveGuard(() => notices.value.some(({ phase }) => phase === "waiting"), UNSAVED, () => true);
   if (!notices.value.length) return null;
   return (
     <div class="notices" role="group" aria-label="Your changes" tabIndex={0}>

@@ -40,8 +40,9 @@ export function revisionOf(notice: Notice): number | null {
   return notice.phase === "refused" ? notice.change.seen : null;
 }
 
-/** Send a write, and replace the notice about its key if it is stored. */
+/** Send a write. That ends the refusal of an earlier write to its key, and any other notice about the key if it is stored. */
 export async function save(change: Write): Promise<Outcome> {
+  notices.value = notices.value.filter((notice) => notice.phase !== "refused" || notice.change.key !== change.key);
   const outcome = await write(change);
   if (!outcome.isDone) return outcome;
   if (outcome.receipt.followers.length) show({ change, phase: "stored", receipt: outcome.receipt });

@@ -40,6 +40,7 @@ BLOCKING_LIMIT = -7
 """The validation of this limit waits for ``MAY_VALIDATE``."""
 MAY_VALIDATE = threading.Event()
 YOUR_CHANGES = "[aria-label='Your changes']"
+ASKS_BEFORE_UNLOAD = "return !dispatchEvent(new Event('beforeunload', {cancelable: true}))"
 PROBLEMS = "[aria-label='Problems of applications']"
 
 
@@ -55,6 +56,11 @@ class Settings:
             MAY_VALIDATE.wait(60)
         if self.rate_limit < 0:
             raise ValueError("the limit is negative")
+
+
+@dataclass
+class Switches:
+    maintenance: bool = False
 
 
 @pytest.fixture(scope="module")
@@ -205,6 +211,74 @@ def test_two_saves_overlap_under_a_slow_check(page: ConsolePage, root: httpx.Cli
     assert raw(root, KEY) == str(BLOCKING_LIMIT)
     page.click("Dismiss")
     assert page.all(YOUR_CHANGES) == []
+
+
+@pytest.mark.usefixtures("shop")
+def test_a_waiting_save_is_explained_and_guarded_on_other_pages(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    put(root, KEY, str(SLOW_LIMIT))
+    open_folder(page, key=KEY)
+    edit(page, str(BLOCKING_LIMIT))
+    page.click("Cluster")
+    page.sees(f"Your change of {KEY} is not confirmed yet", "Recent events")
+    assert page.browser.execute_script(ASKS_BEFORE_UNLOAD), "a reload would cancel the write"
+    assert "only after the check by shop v42" in page.text
+    MAY_VALIDATE.set()
+    page.click("Dismiss")
+    assert not page.browser.execute_script(ASKS_BEFORE_UNLOAD)
+
+
+@pytest.mark.usefixtures("shop")
+def test_a_later_save_ends_the_refusal_of_an_earlier_one(
+    page: ConsolePage, root: httpx.Client
+) -> None:
+    put(root, KEY, str(SLOW_LIMIT))
+    open_folder(page, key=KEY)
+    edit(page, str(BLOCKING_LIMIT))
+    select(page, SWITCH)
+    page.sees(f"Your change of {KEY} is not confirmed yet")
+    MAY_VALIDATE.set()
+    page.sees(f"Your change of {KEY} was not stored")
+    select(page, KEY)
+    edit(page, '"5O"')
+    page.find(".refused")
+    assert page.text.count("Store it anyway") == 1
+
+
+@pytest.mark.usefixtures("shop")
+def test_the_types_of_a_release_are_counted_together(page: ConsolePage, root: httpx.Client) -> None:
+    with (
+        Client(str(root.base_url), user="shop", password=SHOP_PASSWORD) as client,
+        client.mirror(FOLDER, type=Switches, application=("shop", "v42")),
+    ):
+        open_folder(page, key=KEY)
+        page.sees("shop v42: in force on 2 of 2 instances")
+        edit(page, "60")
+        page.wait("the rollout", lambda: "2 of 2 instances" in page.find(YOUR_CHANGES).text)
+        assert "matches no field" not in page.text
+
+
+def test_a_release_that_has_stopped_is_named_as_the_reason_for_unchecked_writes(
+    page: ConsolePage, root: httpx.Client, tmp_path: Path
+) -> None:
+    folder = "notes/stopped/"
+    key = f"{folder}rate_limit"
+    put(root, key, "50")
+    with (
+        Client(str(root.base_url), user="root", password=PASSWORDS["root"]) as client,
+        client.mirror(folder, type=Settings, application=("notes", "v7")),
+    ):
+        page.open("keys", folder, key=key)
+        sign_in(page, "ann", PASSWORDS["ann"])
+        page.sees("notes v7: in force on 1 of 1 instance")
+        assert "No instance" not in page.text
+    page.sees("No instance of notes v7 is connected, so changes are not checked.")
+    edit(page, "-1")
+    page.sees("It was not checked, because no instance of notes v7 is connected.")
+    assert page.violations() == []
+    choose_file(page, tmp_path, {key: -2})
+    page.sees("notes v7 has not checked this change: none of its instances is connected.")
 
 
 @pytest.mark.usefixtures("shop")
