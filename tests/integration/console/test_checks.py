@@ -20,7 +20,7 @@ from kvorum.schemas.instances import STREAM_ROUTE, Hello, InstanceState, Progres
 from tests.integration.console.console_page import ConsolePage
 from tests.integration.console.editing import choose_changeset, choose_file, put, raw
 from tests.integration.console.signing_in import PASSWORDS, sign_in
-from tests.support.browser import clear_cookies, clear_requests, errors, requested
+from tests.support.browser import clear_cookies, clear_requests, errors
 from tests.support.processes.nodes import PodCluster
 from tests.support.wait import eventually
 
@@ -41,6 +41,7 @@ BLOCKING_LIMIT = -7
 MAY_VALIDATE = threading.Event()
 YOUR_CHANGES = "[aria-label='Your changes']"
 ASKS_BEFORE_UNLOAD = "return !dispatchEvent(new Event('beforeunload', {cancelable: true}))"
+REQUESTED_URLS = "return performance.getEntriesByType('resource').map((entry) => entry.name)"
 PROBLEMS = "[aria-label='Problems of applications']"
 
 
@@ -354,11 +355,13 @@ def test_a_write_that_no_mirror_follows_sends_no_further_request(page: ConsolePa
     page.click("New")
     page.write("dialog input", "notes/plain")
     page.write("dialog textarea", "1")
-    clear_requests(page.browser)
+    page.browser.execute_script("performance.clearResourceTimings()")
     page.click("Create")
     page.sees("version 1")
     assert page.all(YOUR_CHANGES) == []
-    assert [url for url in requested(page.browser) if "followers=" in url or "verdict" in url] == []
+    urls = page.browser.execute_script(REQUESTED_URLS)
+    assert any(url.endswith("/txn") for url in urls)
+    assert [url for url in urls if "followers=" in url or "verdict" in url] == []
 
 
 @pytest.mark.usefixtures("shop")
