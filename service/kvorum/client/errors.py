@@ -200,7 +200,7 @@ def _report_in(problem: Problem | None, detail: str) -> CheckReport:
     from kvorum.client.fork_locks import decoder_lock, import_lock  # noqa: PLC0415  # slow imports
 
     with import_lock:
-        from kvorum.schemas.checks import CheckReport, CheckState  # noqa: PLC0415
+        from kvorum.schemas.checks import CheckReport, CheckState  # noqa: PLC0415  # likewise
     try:
         with decoder_lock:
             return convert(problem and problem.fields.get("check"), CheckReport)

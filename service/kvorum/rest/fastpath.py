@@ -57,7 +57,7 @@ from kvorum.node.api import (
     is_cheap_branch,
 )
 from kvorum.rest.controllers import leases, locks, mirrors
-from kvorum.rest.errors import ErrorContext, problem_response
+from kvorum.rest.errors import ErrorContext, problem_response, replay_headers
 from kvorum.rest.headers import (
     AFTER_INDEX,
     CHANGESET,
@@ -370,13 +370,13 @@ class ResponseTemplates:
         leader = NodeResponse(is_leader=leadership.is_leader, leader_id=leadership.leader_id)
         self._body = encode_json(leader)[:-1] + b',"requestId":'
 
-    def written(self, outcome: Outcome) -> bytes:
+    def written(self, outcome: Outcome, header_lines: bytes = b"") -> bytes:
         body = b'%s%s,"success":true,"message":"success","revision":%d}' % (
             self._body,
             encode_json(outcome.request_id),
             outcome.revision,
         )
-        return b"%s%d\r\n\r\n%s" % (self._head, len(body), body)
+        return b"%s%d\r\n%s\r\n%s" % (self._head, len(body), header_lines, body)
 
     def read(self, result: ReadResult) -> bytes:
         """Format the HTTP response to a key read from a cached template.
@@ -612,10 +612,12 @@ class _Write(FastRequest):
 
     def from_template(self, templates: ResponseTemplates) -> bytes:
         outcome, write = self.result, self._write
-        if type(outcome) is not Outcome or outcome.changeset or write.previous or write.conditions:
-            return b""
         is_usual = outcome.status is _SUCCESS and outcome.message == SUCCESS_MESSAGE
-        return templates.written(outcome) if is_usual else b""
+        if not is_usual or write.previous or write.conditions:
+            return b""
+        if type(outcome) is Outcome and not outcome.changeset:
+            return templates.written(outcome)
+        return templates.written(outcome, _header_lines(replay_headers(outcome)))
 
     def response(self) -> EncodedResponse:
         return write_response(self.kv, self._write, self.result)

@@ -122,6 +122,28 @@ def _refusing(answers: Answers) -> set[str]:
     }
 
 
+class _Proposed:
+    """The writes that a queue has let proceed since its last group, until they have an outcome."""
+
+    def __init__(self) -> None:
+        self._count = 0
+        self._all_done: asyncio.Future[None] | None = None
+
+    def follow(self, waiter: Waiter[Outcome]) -> Waiter[Outcome]:
+        self._count += 1
+        return observe(waiter, self._on_outcome)
+
+    async def wait(self, timeout_s: float) -> None:
+        if self._count:
+            self._all_done = all_done = asyncio.get_running_loop().create_future()
+            await asyncio.wait([all_done], timeout=timeout_s)
+
+    def _on_outcome(self, _outcome: Outcome | None, _error: BaseException | None) -> None:
+        self._count -= 1
+        if not self._count and self._all_done is not None:
+            complete(self._all_done)
+
+
 class _Queue:
     def __init__(self, context: NodeContext, asker: Asker, records: tuple[str, ...]) -> None:
         self._machine = context.machine
@@ -131,7 +153,7 @@ class _Queue:
         self._prefixes = {record: parts_of_record(record).prefix.encode() for record in records}
         self._waiting: deque[HeldWrite] = deque()
         self._group: list[HeldWrite] = []
-        self._proposed: set[asyncio.Future[None]] = set()
+        self._proposed = _Proposed()
         self._asked_s = 0.0
         self._asking_since_s: float | None = None
         self._arrival: asyncio.Future[None] | None = None
@@ -162,9 +184,8 @@ class _Queue:
                     self._proceed(write, {})
             self._waiting.extendleft(reversed(self._group))
             self._group = []
-            if self._proposed:
-                await asyncio.wait(self._proposed, timeout=self._timeout_s)
-                self._proposed = set()
+            await self._proposed.wait(self._timeout_s)
+            self._proposed = _Proposed()
 
     def _take_group(self) -> bool:
         group, size_bytes = self._group, 0
@@ -248,7 +269,7 @@ class _Queue:
 
     def _proceed(self, write: HeldWrite, answers: Answers) -> None:
         if self._end(write):
-            write.proceed(answers, self._follow)
+            write.proceed(answers, self._proposed.follow)
 
     def _fail(self, write: HeldWrite, error: KvorumError) -> None:
         if self._end(write):
@@ -262,11 +283,6 @@ class _Queue:
         self.count -= 1
         self.size_bytes -= write.size_bytes
         return not write.has_left()
-
-    def _follow(self, waiter: Waiter[Outcome]) -> Waiter[Outcome]:
-        applied: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-        self._proposed.add(applied)
-        return observe(waiter, lambda _outcome, _error: complete(applied))
 
 
 def _can_follow(first: HeldWrite, write: HeldWrite) -> bool:

@@ -25,6 +25,7 @@ def parts_of_record(record: str) -> RecordName:
     return name
 
 
+@lru_cache(maxsize=4096)
 def name_of(record: str) -> str:
     name = parts_of_record(record)
     return release_name(name.application, name.release)

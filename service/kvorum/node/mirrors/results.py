@@ -13,7 +13,7 @@ from kvorum.schemas.checks import ApplicationResult, CheckReport, CheckState, St
 from kvorum.schemas.verdicts import Remark
 
 _NAMED_PROBLEMS_MAX: Final = 5
-_UNCHECKED: Final = StepResult(CheckState.UNCHECKED)
+_PRECEDENCE: Final = list(CheckState)
 
 
 class SettingsRejected(InvalidRequest):
@@ -67,6 +67,9 @@ class Said(NamedTuple):
     host: str = ""
 
 
+_SILENCE: Final = Said(StepResult(CheckState.UNCHECKED))
+
+
 def report_of(
     plan: Plan, answers: Mapping[str, Said | None], permissions: Permissions
 ) -> CheckReport:
@@ -75,21 +78,19 @@ def report_of(
     A record is mapped to None if the write changes none of its settings, and is missing if it has
     not answered. A release that has stopped counts only if no other has checked its prefix.
     """
-    said = {record: answers.get(record, Said(_UNCHECKED)) for record in (*plan.asked, *plan.unable)}
-    covered = {parts_of_record(record).prefix for record in said}
-    for record in plan.absent:
-        if parts_of_record(record).prefix not in covered:
-            said[record] = Said(_UNCHECKED)
+    running = *plan.asked, *plan.unable
+    said = {record: answers.get(record, _SILENCE) for record in running}
+    if plan.absent:
+        covered = {parts_of_record(record).prefix for record in running}
+        stopped = [each for each in plan.absent if parts_of_record(each).prefix not in covered]
+        said |= dict.fromkeys(stopped, _SILENCE)
     given = {record: each for record, each in said.items() if each is not None}
     results = [_visible(record, each, permissions) for record, each in given.items()]
-    states = {result.state for result in results}
-    accepting = (name for name, each in given.items() if each.result.state is CheckState.ACCEPTED)
-    return CheckReport(
-        state=next((state for state in CheckState if state in states), CheckState.SKIPPED),
-        applications=results,
-        followers=encode_followers(plan.prefixes, accepting),
-        message=_message(each for each in results if each.state is CheckState.REFUSED),
-    )
+    states = [result.state for result in results]
+    state = min(states, key=_PRECEDENCE.index, default=CheckState.SKIPPED)
+    accepting = [name for name, each in given.items() if each.result.state is CheckState.ACCEPTED]
+    message = _message(results) if state is CheckState.REFUSED else ""
+    return CheckReport(state, results, encode_followers(plan.prefixes, accepting), message)
 
 
 def _visible(record: str, said: Said, permissions: Permissions) -> ApplicationResult:
@@ -116,7 +117,8 @@ def _may_read(permissions: Permissions, keys: KeyRange) -> bool:
         return False
 
 
-def _message(refusals: Iterable[ApplicationResult]) -> str:
+def _message(results: Iterable[ApplicationResult]) -> str:
+    refusals = (result for result in results if result.state is CheckState.REFUSED)
     return "; ".join(dict.fromkeys(map(_sentence, refusals)))
 
 
