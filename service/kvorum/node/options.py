@@ -96,6 +96,7 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     thresholds: Thresholds = THRESHOLDS
     long_slice_s: float = 0.005  # one slice of an entry that takes many to apply
     batch_weight_max: int = BATCH_WEIGHT_MAX
+    round_command_s: float = 0.0005  # the CPU time that a cluster is assumed to need per command
     snapshot_chunk_bytes: int = SNAPSHOT_CHUNK_BYTES
     watch_slice_events: int = WATCH_SLICE_EVENTS
     range_slice_keys: int = RANGE_SLICE_KEYS

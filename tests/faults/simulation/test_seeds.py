@@ -14,6 +14,7 @@ import pytest
 from msgspec.structs import replace
 
 from kvorum.node.auth.permissions import UserPermissions
+from kvorum.node.consensus.driver import Driver
 from kvorum.node.service import KvService
 from tests.faults.simulation import reach
 from tests.simulator.sim_cluster import ClusterOptions
@@ -67,6 +68,20 @@ def test_a_run_leaves_no_node_in_memory() -> None:
     before = alive()
     run_seed(2, seconds=10)
     assert alive() <= before
+
+
+def test_forwarded_batches_wait_for_rounds(monkeypatch: pytest.MonkeyPatch) -> None:
+    skip_if_compiled("kvorum.node.consensus.driver")
+    feed_core, waiting = Driver._feed_core, set()
+
+    def record_waiting(driver: Driver) -> bool:
+        has_ticked = feed_core(driver)
+        waiting.update(message.ticket for message in driver._inbox)
+        return has_ticked
+
+    monkeypatch.setattr(Driver, "_feed_core", record_waiting)
+    run_seed(reach.SEEDS[0], seconds=3)
+    assert waiting
 
 
 def test_slow_disks_are_checked_with_the_default_flow_control(

@@ -49,10 +49,10 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         )
     return replace(
         options,
-        node=node,
         clients=replace(options.clients, late=draw(0.0, 0.01, 0.03)),
         step_s=draw(0.0, 0.00002, 0.0001),
         apply_step_s=random.choice((0.0002, 0.001, 0.004)),
+        node=replace(node, round_command_s=draw(node.round_command_s, 0.002, 1.0)),
     )
 
 

@@ -14,8 +14,9 @@ when a log write completes, or when a tick is due. A step does only the work tha
 6. Start the next log write. It overlaps with replication (§10.2.1).
 
 At most one log write is in flight. Steps continue meanwhile, and new writes accumulate for the next
-batch. This is group commit without a timer, so a write to an idle node starts at once. Any
-exception stops the node, which recovers from its disk on restart.
+batch. This is group commit without a timer, so a write to an idle node starts at once. With many
+writers, the batches of all nodes also share :mod:`.rounds`. Any exception stops the node, which
+recovers from its disk on restart.
 """
 
 import asyncio
@@ -53,6 +54,7 @@ from kvorum.node.consensus.monitoring import (
     replication_sample,
 )
 from kvorum.node.consensus.proposals import SMALL_BATCH_BYTES, Admission, Proposals
+from kvorum.node.consensus.rounds import Rounds
 from kvorum.node.consensus.scheduler import BatchDelay, PeriodicSchedule, Scheduler, Ticker
 from kvorum.node.consensus.snapshots import (
     Backups,
@@ -211,6 +213,7 @@ class Driver:
     def _build_requests(self, context: NodeContext, admission: Admission) -> None:
         scheduler = self._scheduler
         self._batch_delay = delay = BatchDelay(scheduler)
+        self._rounds = Rounds(context.options, self._state)
         self.proposals = Proposals(context, delay.on_write, delay.on_responses, admission)
         self.reads = LinearizableReads(
             context, ReadBatchDelay(scheduler.call_later, scheduler.wake)
@@ -329,8 +332,8 @@ class Driver:
         if self._saving is not None and self._written is None:
             self._start_save(self._saving)
         scheduler.is_batch_in_flight = self._is_batch_in_flight()
-        if self.proposals.writes.by_id or self.reads.pending:
-            scheduler.idle_ticks = 1  # Requests time out on ticks.
+        if self.proposals.writes.by_id or self.reads.pending or self._rounds.is_open:
+            scheduler.idle_ticks = 1  # Requests and rounds time out on ticks.
             self._periodic.is_busy = True
         elif has_ticked or (scheduler.idle_ticks > 1 and state.leader in (None, state.node)):
             # Sleeping saves CPU when idle. One heartbeat is what the ticker can catch up on, and
@@ -343,9 +346,14 @@ class Driver:
             self._finish_save(self._written)
         if self._loaded is not None or self._offered is not None:
             self._process_snapshots()
-        if self._inbox:
-            self._step_messages()
+        forwarded = self._step_messages() if self._inbox else ()
         now_s = self._clock.monotonic_s()
+        self._rounds.update(now_s)
+        if self._rounds.is_open:
+            self._inbox += forwarded
+        else:
+            for proposal in forwarded:
+                self._step_proposal(proposal)
         if now_s >= self._notice_s:
             self._notice_s = inf
             self._core.announce_commit()
@@ -362,26 +370,34 @@ class Driver:
             or leadership.freshness.needs_confirmation
         ):
             self._propose()
+        if self._rounds.commands:
+            self._rounds.start(now_s)
         return is_tick_due
 
     def _is_batch_in_flight(self) -> bool:
         """Return whether new writes must wait for the previous batch to be synced or accepted.
 
-        A leader waits for its own disk, and a follower for the leader's receipt. During a slow
-        write a leader still proposes once per heartbeat interval. Followers can then store and
-        commit those entries without waiting for the leader's disk. A distant follower forwards
-        small writes at the same rate.
+        A leader waits for an open round and its own disk, and a follower for the leader's receipt.
+        During a slow write a leader still proposes once per heartbeat interval. Followers can then
+        store and commit those entries without waiting for the leader's disk. A distant follower
+        forwards small writes at the same rate.
         """
         is_overdue = self._ticks_since_batch > self._options.heartbeat_ticks
         if self._leadership.is_leader:
+            if self._rounds.commands:  # Forwarded batches must not starve the leader's own.
+                return False
+            if self._rounds.is_open:
+                return True
             return self._saving is not None and not (is_overdue and self._state.voting_peers)
         return bool(self.proposals.sent) and not (
             is_overdue and self._is_slow and self.proposals.writes.size_bytes < SMALL_BATCH_BYTES
         )
 
-    def _step_messages(self) -> None:
+    def _step_messages(self) -> Sequence[Propose]:
+        """Handle the queued messages, except for the forwarded batches, which are returned."""
         messages, self._inbox = self._inbox, []
         state, core = self._state, self._core
+        forwarded: list[Propose] = []
         for message in messages:
             match message:
                 case _ if type(message) in _FOR_THE_CORE:  # Faster than failing each pattern.
@@ -398,7 +414,7 @@ class Driver:
                         freshness = self._leadership.freshness
                         freshness.on_leader_commit(state.log, highest, message.term)
                 case Propose(kind=EntryKind.COMMANDS):
-                    self._step_proposal(message)
+                    forwarded.append(message)
                 case StateHash():
                     self._subscribers.on_state_hash(message)
                 case StatusNote():
@@ -408,6 +424,7 @@ class Driver:
                     core.step(message)
                 case _:
                     core.step(message)
+        return forwarded
 
     def _on_status_note(self, note: StatusNote) -> None:
         if note.report.startswith(LINKS_NOTE_START):
@@ -422,7 +439,7 @@ class Driver:
         cannot decode is rejected, because in the log it would stop every node that applies it.
         """
         try:
-            decode_batch(proposal.data)
+            _, commands = decode_batch(proposal.data)
         except ValueError as error:
             _log.error(
                 "rejected a forwarded batch that this release cannot decode",
@@ -438,6 +455,7 @@ class Driver:
             self._note_leadership()  # It was elected earlier in this step.
         data = stamped(proposal.data, self.stamps.now())
         self._core.step(msgspec.structs.replace(proposal, data=data))
+        self._rounds.commands += len(commands)
 
     def _tick(self) -> None:
         state, due = self._state, self._ticker.take_due(self._scheduler.idle_ticks)
@@ -514,6 +532,7 @@ class Driver:
         batches = self.proposals.take_batches(stamp)
         for ticket, data in batches:
             self._core.propose(ticket, data)
+            self._rounds.commands += len(self.proposals.sent[ticket].writes)
         if self._empty_batches.is_due:
             if not batches:  # Any batch advances log time, so an empty one is a fallback.
                 self._core.propose(INTERNAL_TICKET, encode_batch((), stamp))

@@ -21,8 +21,8 @@ class Scheduler:
     Work that is blocked does not wake the driver; the event that unblocks it does.
 
     The driver sets two attributes. ``is_batch_in_flight`` means that new writes must wait for a log
-    write or for the leader's receipt. ``idle_ticks`` is the number of ticks until the next step if
-    nothing wakes the driver. Create the scheduler inside the running event loop.
+    write, an open round or the leader's receipt. ``idle_ticks`` is the number of ticks until the
+    next step if nothing wakes the driver. Create the scheduler inside the running event loop.
     """
 
     def __init__(self) -> None:
