@@ -35,7 +35,7 @@ WORKING_AFTER_S: Final = 1.0
 SILENT_S: Final = 5.0
 """How long a writer waits for an instance that does not report a change."""
 WORKING_S: Final = 35.0
-"""A writer waits for working instances until none has finished for this long."""
+"""A writer waits for instances only until none has finished for this long."""
 WAIT_S_MAX: Final = 50
 """The longest wait of one request, which is less than the default timeout of common proxies."""
 BRIEF_INSTANCES_MAX: Final = 5

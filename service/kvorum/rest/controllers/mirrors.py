@@ -173,8 +173,8 @@ class MirrorController(Controller):
         Returns the instances whose prefix overlaps `key` or `prefix`, or else all, as far as you
         have access to it. You need access to one of the selected keys, unless you select all.
         After a write, pass its `revision` and `followers`, and ask again while `isWaiting` is
-        true. The node waits 5 s for an instance that is silent. It waits for those that are
-        working until none has finished for 35 s.
+        true. The node waits 5 s for an instance that is silent, and stops waiting once none has
+        finished for 35 s.
         """
         if wait_s > WAIT_S_MAX:
             raise InvalidRequest(f"wait must be at most {WAIT_S_MAX} seconds; repeat the request")
