@@ -67,10 +67,12 @@ _WRITES = (
     Panel(
         "Writes committed and failed",
         "Client writes per second on the selected nodes. Failure reasons: no_leader, overloaded, "
-        "unknown (timed out) and superseded (replaced by another leader's entry).",
+        "unknown (timed out) and superseded (replaced by another leader's entry). Under many "
+        "writers, the leader lets their batches share rounds of replication.",
         [
             Query(rate("kvorum_proposals_committed_total"), "committed"),
             Query(rate("kvorum_proposals_failed_total", "reason"), "{{reason}}"),
+            Query(rate("kvorum_shared_rounds_total"), "shared rounds"),
         ],
         unit="ops",
     ),

@@ -372,6 +372,8 @@ class Driver:
             self._propose()
         if self._rounds.commands:
             self._rounds.start(now_s)
+            if self._rounds.is_open:
+                self._metrics.shared_rounds.inc()
         return is_tick_due
 
     def _is_batch_in_flight(self) -> bool:

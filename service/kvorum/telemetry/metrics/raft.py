@@ -52,6 +52,10 @@ class RaftMetrics(Topic):
             "Commands per log entry proposed by this node.",
             BATCH_BUCKETS,
         )
+        self.shared_rounds = self.counter(
+            "kvorum_shared_rounds_total",
+            "Commits that the leader's next batches waited for, under many writers.",
+        )
         self.inbox_dropped = self.counter(
             "kvorum_inbox_dropped_messages_total",
             "Raft messages from peers that were dropped because the inbox was full. Any increase "

@@ -68,6 +68,7 @@ async def test_batches_wait_for_an_open_round_and_share_the_next(leader: DriverB
     _ = await leader.put("own")
     await leader.deliver(forwarded(2, sender=THIRD), forwarded(3))
     assert not leader.peers.sent
+    assert leader.registry.get_sample_value("kvorum_shared_rounds_total") == 1
 
     await leader.acknowledge(OTHER, 3)
     assert receipts(leader) == {1: 4, 2: 5, 3: 6}
