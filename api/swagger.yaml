@@ -12154,7 +12154,7 @@ components:
           type: string
         changeset:
           $ref: '#/components/schemas/RejectedKeyChangeset'
-          description: The change that has caused it. 0 if unknown.
+          description: The change that has caused it. 0 if that is unknown, or an expiry.
         validRevision:
           $ref: '#/components/schemas/RejectedKeyValidRevision'
           description: 'If the key has changed repeatedly: the revision to roll it back to.'
@@ -12162,7 +12162,7 @@ components:
       - key
       - text
     RejectedKeyChangeset:
-      description: The change that has caused it. 0 if unknown.
+      description: The change that has caused it. 0 if that is unknown, or an expiry.
       type: integer
       default: 0
       format: int64

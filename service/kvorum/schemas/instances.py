@@ -181,7 +181,9 @@ class RejectedKey(Struct, frozen=True, rename="camel"):
 
     key: Annotated[str, Meta(description="The invalid key, or the prefix if no single key is.")]
     text: str
-    changeset: Annotated[int, Meta(description="The change that has caused it. 0 if unknown.")] = 0
+    changeset: Annotated[
+        int, Meta(description="The change that has caused it. 0 if that is unknown, or an expiry.")
+    ] = 0
     valid_revision: Annotated[
         int,
         Meta(description="If the key has changed repeatedly: the revision to roll it back to."),

@@ -14,8 +14,9 @@ from typing import Final, NamedTuple
 from msgspec.structs import replace
 
 from kvorum.errors import Compacted, FutureRevision
+from kvorum.mvcc.history.history_sources import HistorySource
 from kvorum.mvcc.state_machine import StateMachine
-from kvorum.mvcc.types import KeyRange, prefix_range, single_key
+from kvorum.mvcc.types import EXPIRY, Author, KeyRange, prefix_range, single_key
 from kvorum.node.access import Permissions
 from kvorum.node.consensus.context import NodeContext
 from kvorum.node.mirrors.changes import Changes
@@ -159,10 +160,22 @@ def _rejected_keys(instance: HeldInstance, machine: StateMachine) -> list[Reject
 
 
 def _changeset_of(revision: int, keys: KeyRange, machine: StateMachine) -> int:
+    """Return the changeset of a revision that has changed ``keys``, or 0 if no revert can help."""
     history = machine.history_of(keys)
     if revision <= history.oldest_revision:
         return 0
+    if _author_of(revision, history) == EXPIRY:
+        return 0
     return history.labels.find(revision).changeset or revision
+
+
+def _author_of(revision: int, history: HistorySource) -> Author | None:
+    for (changed_at, _), change in history.back_from(revision, 0):
+        if changed_at != revision:
+            break
+        if change is not None:
+            return None if change.attribution is None else change.attribution.author
+    return None
 
 
 class _Poll(NamedTuple):

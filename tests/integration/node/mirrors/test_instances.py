@@ -175,6 +175,18 @@ async def test_a_rejection_does_not_name_a_valid_change_that_awaits_its_reload()
         assert problem.changeset == bad
 
 
+@pytest.mark.parametrize("key", ["s/rate", "s/"])
+@in_virtual_time
+async def test_a_rejection_names_no_changeset_for_an_expiry_which_no_revert_undoes(key):
+    async with shop_of() as shop, instance_at(shop.holder) as instance:
+        valid = (await shop.start_put("s/rate", b"6", ttl_ms=1000)).revision
+        await shop.cluster.until(lambda: shop.holder.revision > valid)
+        expired, problems = shop.holder.revision, [Remark(key, "rate is missing")]
+        instance.report(valid, expired, Stuck(State.REJECTS, expired, "invalid", problems, valid))
+        [problem] = (await shop.mirrors(expired)).groups[0].problems
+        assert (problem.changeset, problem.valid_revision) == (0, 0)
+
+
 @in_virtual_time
 async def test_a_key_with_two_typos_is_rolled_back_to_before_both():
     async with shop_of() as shop, instance_at(shop.holder) as instance:
