@@ -2412,8 +2412,8 @@ paths:
       description: Returns the instances whose prefix overlaps `key` or `prefix`, or else all, as far
         as you have access to it. You need access to one of the selected keys, unless you select all.
         After a write, pass its `revision` and `followers`, and ask again while `isWaiting` is true. The
-        node waits 5 s for an instance that is silent, and stops waiting once none has finished for 35
-        s.
+        node waits 5 s for an instance that is silent, and stops waiting once none has started or finished
+        for 35 s.
       operationId: listMirrors
       parameters:
       - name: key

@@ -371,10 +371,13 @@ class Driver:
         ):
             self._propose()
         if self._rounds.commands:
-            self._rounds.start(now_s)
-            if self._rounds.is_open:
-                self._metrics.shared_rounds.inc()
+            self._start_round(now_s)
         return is_tick_due
+
+    def _start_round(self, now_s: float) -> None:
+        self._rounds.start(now_s)
+        if self._rounds.is_open:
+            self._metrics.shared_rounds.inc()
 
     def _is_batch_in_flight(self) -> bool:
         """Return whether new writes must wait for the previous batch to be synced or accepted.

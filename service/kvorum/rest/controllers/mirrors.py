@@ -174,7 +174,7 @@ class MirrorController(Controller):
         have access to it. You need access to one of the selected keys, unless you select all.
         After a write, pass its `revision` and `followers`, and ask again while `isWaiting` is
         true. The node waits 5 s for an instance that is silent, and stops waiting once none has
-        finished for 35 s.
+        started or finished for 35 s.
         """
         if wait_s > WAIT_S_MAX:
             raise InvalidRequest(f"wait must be at most {WAIT_S_MAX} seconds; repeat the request")
