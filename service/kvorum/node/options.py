@@ -96,6 +96,8 @@ class NodeOptions(Struct, frozen=True, kw_only=True):
     thresholds: Thresholds = THRESHOLDS
     long_slice_s: float = 0.005  # one slice of an entry that takes many to apply
     batch_weight_max: int = BATCH_WEIGHT_MAX
+    round_commands_min: int = 5  # a smaller round does not open, so a few writers never wait
+    round_commit_s_max: float = 0.01  # nor does any if commits are slower, as between regions
     round_command_s: float = 0.0005  # the CPU time that a cluster is assumed to need per command
     snapshot_chunk_bytes: int = SNAPSHOT_CHUNK_BYTES
     watch_slice_events: int = WATCH_SLICE_EVENTS

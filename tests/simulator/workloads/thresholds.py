@@ -52,7 +52,12 @@ def with_small_thresholds(options: ClusterOptions, random: Random) -> ClusterOpt
         clients=replace(options.clients, late=draw(0.0, 0.01, 0.03)),
         step_s=draw(0.0, 0.00002, 0.0001),
         apply_step_s=random.choice((0.0002, 0.001, 0.004)),
-        node=replace(node, round_command_s=draw(node.round_command_s, 0.002, 1.0)),
+        node=replace(  # The simulator has too few clients for the usual rounds.
+            node,
+            round_commands_min=1,
+            round_commit_s_max=1.0,
+            round_command_s=draw(node.round_command_s, 0.002, 1.0),
+        ),
     )
 
 

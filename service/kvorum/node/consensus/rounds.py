@@ -23,12 +23,8 @@ from kvorum.node.options import NodeOptions
 from kvorum.raft.state import State
 from kvorum.raft.types import Index, Role
 
-COMMANDS_MIN: Final = 5
-"""A smaller round does not open, so that a few writers never wait."""
 COMMANDS_MAX: Final = 64
 """A larger round does not open, because its fixed costs are already small for each command."""
-COMMIT_S_MAX: Final = 0.01
-"""No round opens if commits take longer, as between regions, where nodes mostly wait."""
 MEMORY_S: Final = 10.0
 """How long the fastest commit is remembered."""
 
@@ -56,8 +52,9 @@ class Rounds:
         commands, self.commands = self.commands, 0
         if self._state.role is not Role.LEADER:
             return
-        affordable_s = min(commands * self._options.round_command_s, COMMIT_S_MAX)
-        has_size = COMMANDS_MIN <= commands <= COMMANDS_MAX
+        options = self._options
+        affordable_s = min(commands * options.round_command_s, options.round_commit_s_max)
+        has_size = options.round_commands_min <= commands <= COMMANDS_MAX
         self.is_open = has_size and self._fastest_commit_s < affordable_s
         if self.is_open or self._last_index is None:
             self._last_index, self._started_s = self._state.log.last_index, now_s

@@ -5,12 +5,13 @@ from collections.abc import AsyncIterator
 import pytest
 
 from kvorum.mvcc.commands import UNSTAMPED, encode_batch
-from kvorum.node.consensus.rounds import COMMANDS_MAX, COMMANDS_MIN, COMMIT_S_MAX, MEMORY_S
+from kvorum.node.consensus.rounds import COMMANDS_MAX, MEMORY_S
 from kvorum.raft.messages import AppendEntries, Propose, ProposeResponse
 from kvorum.raft.types import NodeId, Term, Ticket
 from tests.support.node.fakes import OPTIONS, OTHER, SELF, THIRD, put_command
 from tests.unit.node.driver_bench import DriverBench, append_from
 
+COMMANDS_MIN, COMMIT_S_MAX = OPTIONS.round_commands_min, OPTIONS.round_commit_s_max
 LARGE = 2 * COMMANDS_MIN
 
 
